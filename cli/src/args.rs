@@ -466,8 +466,8 @@ pub enum ClusterVerb {
     Link(site::Link),
     /// Plan moves that spread the VMs more evenly over the nodes.
     ///
-    /// The plan shows the gain of each move, measured by the Cpu, Ram and Disk weighers of the scheduler policy. Only
-    /// VMs that are off or can fail over are moved.
+    /// The plan shows the downtime and the gain of each move, measured by the Cpu, Ram and Disk weighers of the scheduler
+    /// policy. VMs migrate with their disks.
     Rebalance(rebalance::Rebalance),
     /// Show where each VM would go if nodes were lost or drained.
     ///

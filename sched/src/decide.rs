@@ -4,7 +4,6 @@ pub mod admissible_prefix;
 pub mod admission;
 pub mod cells;
 pub(crate) mod copies;
-pub mod drain_outlook;
 pub(crate) mod hold_back;
 pub(crate) mod hypothetical_state;
 pub mod migrating_drain;

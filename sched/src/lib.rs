@@ -15,8 +15,7 @@ pub use decide::replay::{decide_again, replay};
 pub use decide::select::Batch;
 pub use decide::shape::ChosenHost;
 pub use decide::{
-    admissible_prefix, admission, cells, drain_outlook, migrating_drain, migration, n_plus_one, preempt,
-    queue, reasons,
+    admissible_prefix, admission, cells, migrating_drain, migration, n_plus_one, preempt, queue, reasons,
 };
 pub use questions::advice::{Advice, advise};
 pub use questions::explain::{Explanation, at_its_turn, explain};

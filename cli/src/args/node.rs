@@ -37,14 +37,15 @@ pub enum Verb {
     SetInventory(SetInventory),
     /// Empty a node, and wait until its VMs have left.
     ///
-    /// The node is cordoned. Failover VMs move a few at a time, as soon as another node has capacity. A VM that does
-    /// not fit on another node keeps running. For pinned VMs, use --migrate to move them with their disks, or --pinned to
-    /// stop or keep them. If the node is already being drained, the command waits for that drain.
+    /// The node is cordoned. Running failover VMs migrate with their disks, live if possible. A VM that cannot move keeps
+    /// running. For pinned VMs, use --migrate to move them too, or --pinned to stop or keep them. If the node is already
+    /// being drained, the command waits for that drain. It exits with 1 if the node must stay on, and the drain then stays
+    /// in effect.
     Drain(Drain),
     /// Start or end maintenance of a node.
     ///
-    /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. It then
-    /// reports whether you can switch the node off. `off` uncordons the node and starts the VMs that the drain stopped.
+    /// `on` cordons and drains the node, and prevents it from being fenced while it is off or rebooting. It exits
+    /// with 0 only if you can switch the node off. `off` uncordons the node and starts the VMs that the drain stopped.
     Maintenance(Maintenance),
     /// List the system, the kernels and the pending updates of each host.
     ///
@@ -168,7 +169,7 @@ pub struct Drain {
     pub node: String,
     #[command(flatten)]
     pub how: DrainOptions,
-    /// Show how the drain would affect each VM, without starting it.
+    /// Show the step and the downtime of each VM, without starting the drain.
     #[arg(long)]
     pub dry_run: bool,
     /// Cancel the drain. VMs that have moved stay on their new nodes, and the others keep running. Its migrations are
@@ -189,7 +190,7 @@ pub struct DrainOptions {
     /// applies to every VM that cannot migrate.
     #[arg(long, value_enum, value_name = "WHAT")]
     pub pinned: Option<Pinned>,
-    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. No guest is stopped unless you add
+    /// Also migrate the pinned and the stopped VMs. No guest is stopped unless you add
     /// --allow-cold or `--pinned stop`.
     #[arg(long)]
     pub migrate: bool,
@@ -206,7 +207,7 @@ pub struct DrainOptions {
 pub enum Pinned {
     /// Shut them down, and start them again when the node is uncordoned.
     Stop,
-    /// Keep them running. The machine must then stay on.
+    /// Keep them running. The machine must then stay on, so the command exits with 1.
     Keep,
 }
 

@@ -179,7 +179,7 @@ fn snapshot_from_before_the_first_start_restores_a_usable_disk() {
 #[test]
 fn stop_cancels_the_start_after_a_drain() {
     let Some(site) = Site::new() else { return };
-    run(&site, "node drain n1 --pinned stop");
+    assert!(site.dev.bad(&["node", "drain", "n1", "--pinned", "stop"]).contains("node n1 is drained"));
     assert!(!run(&site, "vm stop web").contains("already"));
     run(&site, "node uncordon n1");
     assert_eq!(site.vm("web")["power"], "off");

@@ -8,7 +8,7 @@ use crate::dev::Dev;
 use crate::program::{code, stderr, stdout};
 
 #[test]
-fn maintenance_returns_its_vms_and_warns_about_the_majority() {
+fn maintenance_returns_its_vms_and_fails_without_a_majority() {
     let Some(dev) = Dev::new() else { return };
     let holm = |line: &str| dev.holm_with(&line.split(' ').collect::<Vec<_>>(), &[]);
     let good = |line: &str| dev.good(&line.split(' ').collect::<Vec<_>>());
@@ -24,7 +24,9 @@ fn maintenance_returns_its_vms_and_warns_about_the_majority() {
     good("vm set web --any-node");
 
     until_prints("node maintenance n2 on --migrate --dry-run", "you could switch node `n2` off");
-    has(good("node maintenance n2 on --pinned keep --dry-run"), "1 VM may still run on `n2`");
+    let planned = holm("node maintenance n2 on --pinned keep --dry-run");
+    assert_eq!(code(&planned), 1, "{}", stderr(&planned));
+    has(stdout(&planned), "1 VM may still run on `n2`");
     assert_eq!(json("node show n2 -o json")["enabled"], true);
     has(good("node maintenance n2 on --migrate --max-pause 1m"), "you can switch node `n2` off");
     has(good("node maintenance n2 off"), "run `holm node maintenance n2 off --return-vms`");
@@ -35,6 +37,6 @@ fn maintenance_returns_its_vms_and_warns_about_the_majority() {
     send_signal(dev.pid(2), Signal::SIGKILL);
     until_prints("node show n2", "the voter `n3` is down");
     let repeated = holm("node maintenance n2 on");
-    assert_eq!(code(&repeated), 0, "{}", stderr(&repeated));
-    has(stderr(&repeated), "warning: you must leave node `n2` on");
+    assert_eq!(code(&repeated), 1, "{}", stderr(&repeated));
+    has(stderr(&repeated), "error: you must leave node `n2` on");
 }

@@ -20,7 +20,7 @@ pub struct DrainNode {
     /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
-    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. `pinned` is then optional, and applies to
+    /// Also migrate the pinned and the stopped VMs, and stop no guest by default. `pinned` is then optional, and applies to
     /// every VM that cannot migrate. Without it, such a VM blocks the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migrate: Option<bool>,
@@ -46,7 +46,7 @@ pub struct BeginMaintenance {
     /// How to handle pinned VMs. Required if the node runs any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pinned: Option<DrainPinned>,
-    /// Migrate all VMs with their disks: running VMs live, and stopped VMs cold. `pinned` is then optional, and applies to
+    /// Also migrate the pinned and the stopped VMs, and stop no guest by default. `pinned` is then optional, and applies to
     /// every VM that cannot migrate. Without it, such a VM blocks the drain.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migrate: Option<bool>,
@@ -88,7 +88,7 @@ pub struct DrainProgress {
     /// Whether this is a dry run, which makes no changes.
     pub dry_run: bool,
     pub revision: u64,
-    /// Present if the drain migrates. `left` then also lists stopped VMs, and `migration.fallback` replaces `pinned`.
+    /// Present if the drain migrates all VMs. `left` then also lists stopped VMs, and `migration.fallback` replaces `pinned`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<MigratingDrain>,
     /// Whether the node may be switched off now. In a dry run, this is the forecast for the end of the drain.
@@ -96,7 +96,7 @@ pub struct DrainProgress {
     pub switch_off: Option<SwitchOff>,
 }
 
-/// The options and the state of a drain that migrates.
+/// The options and the state of a drain that migrates all VMs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MigratingDrain {
     /// Whether a VM that cannot migrate live is stopped for a cold migration.
@@ -115,13 +115,16 @@ pub struct MigratingDrain {
     pub cold_migrated_vms: Vec<String>,
 }
 
-/// The details of a VM in a drain that migrates.
+/// The details of the move of a VM in a drain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RemainingMigration {
     /// Whether the guest may be running.
     pub running: bool,
     /// Whether the running or planned migration is live. Null if there is none.
     pub live: Option<bool>,
+    /// How long the guest does not run because of its next step.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub downtime: Option<String>,
     /// Id of the running migration.
     pub operation: Option<Uuid>,
     /// Why the VM does not migrate.
@@ -142,10 +145,10 @@ pub struct RemainingVm {
     pub to: Option<String>,
     /// With `stuck`, up to 32 reasons why nodes refuse the VM, including at least one per filter.
     pub refusals: Vec<HostReason>,
-    /// Names of the snapshots that the VM loses when it moves.
+    /// Always empty, because snapshots move with their VM.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost_snapshots: Vec<String>,
-    /// Present if the drain migrates.
+    /// Releases up to 0.7.0 send this only for a drain that migrates all VMs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<RemainingMigration>,
 }

@@ -207,7 +207,7 @@ pub struct NodeDrain {
     pub left_failover: Vec<String>,
     /// Names of the pinned VMs that may still be running on the node.
     pub left_pinned: Vec<String>,
-    /// Whether the drain migrates. The lists of VMs then include stopped ones.
+    /// Whether the drain migrates all VMs. The lists of VMs then include stopped ones.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub migrate: bool,
 }

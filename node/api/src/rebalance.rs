@@ -16,8 +16,8 @@ pub struct Rebalance {
     pub imbalance_after: f64,
     /// Planned moves, the greatest gain first. An applied plan lists only the moves that were started.
     pub moves: Vec<PlannedMove>,
-    /// Number of moves in the plan. A request starts moves only to nodes with free capacity, and only a few unless they
-    /// are migrations. Repeat the request for the rest, or use `whole_plan`.
+    /// Number of moves in the plan. A request starts moves only to nodes with free capacity. See `whole_plan`
+    /// for the rest.
     #[serde(default)]
     pub planned: u64,
     /// VMs of earlier moves that have not arrived yet.
@@ -38,8 +38,7 @@ pub struct Rebalance {
     pub revision: u64,
 }
 
-/// A planned move. The VM is stopped and then started on its new node. Its local disk is recreated from the image.
-/// With `migrate`, the VM migrates with its disks instead.
+/// A planned move. The VM migrates with its disks and snapshots.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlannedMove {
     pub vm: String,
@@ -48,7 +47,10 @@ pub struct PlannedMove {
     pub to: String,
     /// Amount by which this move lowers the imbalance after the earlier moves, in percentage points.
     pub gain: f64,
-    /// Id of the migration, if the move was started with `migrate`.
+    /// How long the guest does not run because of the move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub downtime: Option<String>,
+    /// Id of the migration, if it has begun.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Uuid>,
 }
@@ -77,18 +79,18 @@ pub struct StartRebalance {
     /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Minimum gain of all moves together, in percentage points. A move that discards a root disk must reach it by itself.
+    /// Minimum gain of all moves together, in percentage points. A move that stops a guest must reach it by itself.
     /// The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
-    /// Migrate the VMs with their disks: running VMs live, and stopped VMs cold. Pinned VMs can then move too.
+    /// Also migrate pinned VMs. No guest is then stopped for its move.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub migrate: bool,
-    /// With `migrate`, the longest pause of a guest in a live migration. The default is 2000.
+    /// The longest pause of a guest in a live migration. The default is 2000.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_pause_ms: Option<u64>,
-    /// With `migrate`, the cluster also makes the moves that must wait for others. The response lists them without an
-    /// `operation`. Needs cluster version 8.
+    /// The cluster also makes the moves that must wait for others, as it always does without `migrate`. The response lists
+    /// them without an `operation`. Needs cluster version 8.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub whole_plan: bool,
 }
@@ -101,11 +103,11 @@ pub struct RebalanceQuery {
     /// Maximum number of moves, from 1 to 100. The default is 10.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_moves: Option<u32>,
-    /// Minimum gain of all moves together, in percentage points. A move that discards a root disk must reach it by itself.
+    /// Minimum gain of all moves together, in percentage points. A move that stops a guest must reach it by itself.
     /// The default is 1.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub min_gain: Option<f64>,
-    /// Plan migrations, which keep guests running and move their disks.
+    /// Also plan to migrate pinned VMs. No guest is then stopped for its move.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub migrate: bool,
     /// `linearizable` (default) or `stale`.

@@ -14,6 +14,9 @@ use crate::{Availability, DrainAction, DrainProgress, Vm, VmStatus, Volume, text
 /// The result of an operation whose work has succeeded, but whose VM has not started afterwards.
 pub const NOT_STARTED: &str = "not_started";
 
+/// The result of a drain that has done its work, but whose node cannot be switched off.
+pub const MUST_STAY_ON: &str = "must_stay_on";
+
 /// The values of `progress.step` that clients act on. The state is `running` in all of them.
 pub mod step {
     pub const WAITING_FOR_NODE: &str = "waiting_for_node";
@@ -272,7 +275,10 @@ pub fn of_rotation(needs_authority: bool, waiting: &[(&str, bool)]) -> Option<Wa
 pub fn of_drain(drain: &DrainProgress) -> Option<WaitStatus> {
     let is_blocked = match &drain.migration {
         Some(options) => options.blocked,
-        None => drain.left.iter().all(|vm| matches!(vm.next, DrainAction::Stuck | DrainAction::Kept)),
+        None => {
+            let mut open = drain.left.iter().filter(|vm| vm.next != DrainAction::Kept).peekable();
+            open.peek().is_some() && open.all(|vm| vm.next == DrainAction::Stuck)
+        }
     };
     let step = match (drain.node_up, is_blocked) {
         (false, _) => step::NODE_DOWN,
@@ -298,8 +304,7 @@ pub fn left_in_words(drain: &DrainProgress) -> String {
         DrainAction::Moves => "waiting to move",
         DrainAction::Stopping => "shutting down",
         DrainAction::Stops => "waiting to shut down",
-        DrainAction::Stuck if drain.migration.is_some() => "blocking the drain",
-        DrainAction::Stuck => "without capacity on another node",
+        DrainAction::Stuck => "blocking the drain",
         DrainAction::Kept => "kept",
     };
     let counts = ALL.map(|next| (of(next), words(next)));

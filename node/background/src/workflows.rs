@@ -11,8 +11,8 @@ use holm_node_base::app::Shared;
 use holm_node_base::tasks::{Backoff, Retry, Setback};
 use holm_node_ops::run_blocking;
 use holm_sched::Policy;
-use holm_sched::drain_outlook::is_done;
-use holm_sched::rebalance::{self, Method, Move, Plan};
+use holm_sched::migrating_drain::is_done;
+use holm_sched::rebalance::{self, Move, Plan};
 use tokio_util::sync::CancellationToken;
 
 const ACTOR: &str = "controller/workflows";
@@ -79,9 +79,9 @@ fn next(state: &State, workflow: &Workflow) -> Option<WorkflowChange> {
 fn continue_rebalance(state: &State, workflow: &Workflow) -> Option<WorkflowChange> {
     let began = workflow.began;
     let attempt = |vm| WorkflowChange::ContinueRebalance { began, vm, admitted: state.revision };
-    let mut plan = Plan { method: Method::Migrate, ..Plan::default() };
+    let mut plan = Plan::default();
     for moved in &workflow.vms {
-        let MoveStage::Planned { epoch, to, .. } = moved.stage else { continue };
+        let MoveStage::Planned { epoch, to, options } = moved.stage else { continue };
         let Some(vm) = state.vms.get(&moved.vm).filter(|vm| state.migration_of(vm).is_none()) else {
             continue;
         };
@@ -89,7 +89,14 @@ fn continue_rebalance(state: &State, workflow: &Workflow) -> Option<WorkflowChan
         let Some(claim) = vm.claim.as_ref().filter(|claim| claim.epoch == epoch) else {
             return Some(attempt(vm.id));
         };
-        plan.moves.push(Move { vm: vm.id, name: vm.name.clone(), from: claim.node, to, gain: 0 });
+        plan.moves.push(Move {
+            vm: vm.id,
+            name: vm.name.clone(),
+            from: claim.node,
+            to,
+            gain: 0,
+            cold: options.cold,
+        });
     }
     if plan.moves.is_empty() {
         return None;

@@ -17,7 +17,7 @@ use holm_api::{Code, OperationState};
 use holm_model::workflow::{Ending, MovedVm, Task};
 use holm_model::{Epoch, NodeId, Outcome, Revision, SnapshotId, State, VmId, VolumeId, workflows};
 use holm_node_base::app::Shared;
-use holm_sched::drain_outlook::is_done;
+use holm_sched::migrating_drain::is_done;
 use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
 

@@ -48,11 +48,11 @@ async fn workflows_keep_their_results_and_are_hidden_from_projects() {
     let begin =
         || daemon.send(Method::PUT, "/v1/nodes/n1/maintenance", &headers, r#"{"pinned": "keep"}"#.into());
     let drain = path(begin().await);
-    assert_eq!(end(&daemon, &drain).await["kind"], "drain");
+    assert_eq!(end(&daemon, &drain).await["result"]["code"], "must_stay_on");
     let back = path(daemon.post("/v1/nodes/n1/return-vms", json!({})).await);
     assert_eq!(daemon.get("/v1/nodes/n1").await.json["enabled"], true);
     assert_eq!(path(begin().await), drain);
-    for (operation, state) in [(&blocked, "cancelled"), (&drain, "succeeded"), (&back, "succeeded")] {
+    for (operation, state) in [(&blocked, "cancelled"), (&drain, "failed"), (&back, "succeeded")] {
         assert_eq!(end(&daemon, operation).await["state"], state);
         daemon.post(&format!("{operation}/cancel"), json!({})).await.expect(409);
     }

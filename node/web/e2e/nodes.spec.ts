@@ -71,7 +71,7 @@ test('a drain states its cost first, and empties the node', async ({ page, clust
 
   await chooseFromMenu(pageHead(page), 'Drain');
   await field(page, 'Method').selectOption('stop');
-  await expect(button(page, 'Drain and discard 1 root disk')).toBeEnabled();
+  await expect(page.getByRole('dialog')).toContainText(/proxy.*Downtime: a pause/);
   await expect(page.getByRole('listitem', { name: 'Not running' })).toContainText('database');
 
   await field(page, 'Method').selectOption('live');
@@ -91,8 +91,7 @@ test('the plan of a drain includes a VM that arrives while the form is open', as
   await field(page, 'Method').selectOption('stop');
   await expect(button(page, 'Drain n1')).toBeEnabled();
   await fillFirstNode(cluster);
-  await expect(button(page, 'Drain and discard 1 root disk')).toBeEnabled();
-  await expect(page.getByRole('dialog')).toContainText(/proxy.*loses its root disk/);
+  await expect(page.getByRole('dialog')).toContainText(/proxy.*Migrates with its disks/);
 });
 
 test('a running operation is shown on every page, and can be cancelled', async ({ page, cluster }) => {

@@ -13,12 +13,12 @@ use holm_model::node::Node;
 use holm_model::reboot_guests::{self, halted, to_restore};
 use holm_model::rebootable::{check_drained_node, check_now};
 use holm_model::rolling_reboot::{RebootOptions, RebootStep, RollingReboot, Turn};
+use holm_model::switch_off::may_run;
 use holm_model::{Message, State, codes};
 
 use self::verdict::{Delay, Verdict, check_no_guest_restarted};
 use crate::controllers::controller::{Controller, Facts};
 use crate::controllers::node_return::{Trouble, is_caught_up, is_silent, trouble};
-use crate::decide::drain_outlook::may_run;
 use crate::decide::migrating_drain::{Status, status};
 use crate::decide::other_copy;
 use crate::decide::reboot::{obstacles_of, running_blockers};

@@ -1,30 +1,36 @@
-//! The next step of each VM on a node whose drain migrates. The drain controller acts on this plan, and operators see it.
+//! The next step of each VM on a node that is being drained. The drain controller acts on this plan, and operators see it.
 //!
-//! A running VM migrates live, and a stopped one cold. A VM that cannot migrate blocks the drain, unless the operator chose a
-//! fallback. The plan is computed from the state alone, so a blocked drain continues as soon as its obstacle is gone.
+//! No step discards a disk. By default, the running failover VMs migrate, cold if necessary, and the other VMs stop or stay. With
+//! [`Drain::migration`], all VMs migrate: a running one live, and a stopped one cold. A VM that cannot move blocks the drain, unless
+//! the operator chose a fallback. The plan is computed from the state alone, so a blocked drain continues as soon as its obstacle
+//! is gone.
 
 mod attempts;
 mod hindrance;
+mod restart;
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use holm_model::disk_snapshot::SnapshotState;
 use holm_model::node::{Drain, DrainMigration, DrainPinned, Node};
 use holm_model::operation::{MigrationCause, MigrationRequest};
-use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, TaskState, Vm, VmStatus, WantPower};
+use holm_model::switch_off::{may_run, takes_part_in_migration};
+use holm_model::version::Feature;
+use holm_model::vm::{Availability, DEFAULT_STOP_TIMEOUT_S, HostReason, TaskState, Vm, VmStatus, WantPower};
 use holm_model::volume::Volume;
-use holm_model::{Message, NodeId, OperationId, State, Timestamp, codes};
+use holm_model::{Message, NodeId, OperationId, State, Timestamp, VmId, codes};
 
 pub use self::attempts::ATTEMPTS_MAX;
 use self::attempts::Attempts;
 pub use self::hindrance::{Blocker, Hindrance, HindranceKind};
-use crate::decide::drain_outlook::may_run;
+pub use self::restart::{companions, keeps_data};
 use crate::decide::hypothetical_state::{complete_migrations, migrate};
 use crate::decide::migration::{fixed_node, outlook};
-use crate::decide::other_copy;
+use crate::decide::{other_copy, queue};
+use crate::rules::policy::Policy;
 
-/// The state of a drain that migrates.
+/// The state of a drain.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Status {
     /// All migrations have finished. Only VMs that the operator's fallback covers are left.
@@ -54,30 +60,79 @@ pub enum Step {
         to: NodeId,
         is_live: bool,
     },
+    /// The VM cannot migrate, and [loses no data](keeps_data) by a restart on `to`.
+    Restarts {
+        to: NodeId,
+    },
     /// The VM is being deleted or moved, or must first finish a job, a start or a stop.
     Waits,
     /// The VM is replicated, and migrates when its other copy is current.
     AwaitsCopy(Message),
-    /// The VM cannot migrate, and is shut down after the other VMs have left.
+    /// The VM does not migrate, and is shut down after the other VMs have left.
     Stops(Hindrance),
-    /// The VM cannot migrate, and is being shut down.
+    /// The VM does not migrate, and is being shut down.
     Stopping,
-    /// The VM cannot migrate, and the fallback lets it stay.
+    /// The VM does not migrate, and the operator lets it stay.
     Stays(Hindrance),
     Blocked(Hindrance),
 }
 
-/// The state of the drain of `node`. None if the node has no drain that migrates.
+/// The state of the drain of `node`. None if the node has no drain that migrates all VMs.
 pub fn status(state: &State, node: &Node) -> Option<Status> {
     let drain = node.drain.filter(|drain| drain.migration.is_some())?;
     Some(status_of(state, &plan(state, node, drain)))
 }
 
-/// Whether [`status`] is [`Status::Done`]. Without a fallback this needs no plan, which keeps lists of nodes quick.
-pub(crate) fn is_done(state: &State, node: &Node, drain: Drain) -> bool {
-    let may_leave_vms = drain.migration.is_some_and(|migration| migration.has_fallback);
-    (may_leave_vms || state.vms_on(node.id).next().is_none())
-        && status_of(state, &plan(state, node, drain)) == Status::Done
+/// Whether the drain has no more work. Without a fallback this needs no plan, which keeps lists of nodes quick.
+pub fn is_done(state: &State, node: &Node, drain: Drain) -> bool {
+    let mut vms = state.vms_on(node.id);
+    let has_no_work = match drain.migration {
+        None => vms.all(|vm| !may_run(vm) || is_kept(vm, drain.pinned)),
+        Some(options) if options.has_fallback => status_of(state, &plan(state, node, drain)) == Status::Done,
+        Some(_) => vms.next().is_none(),
+    };
+    has_no_work && !takes_part_in_migration(state, node.id)
+}
+
+/// Whether every drain moves `vm`.
+pub fn always_leaves(vm: &Vm) -> bool {
+    vm.spec.availability == Availability::Failover && vm.power.want == WantPower::On
+}
+
+/// Whether a drain that moves only failover VMs lets `vm` run.
+fn is_kept(vm: &Vm, pinned: DrainPinned) -> bool {
+    pinned == DrainPinned::Keep && vm.power.want == WantPower::On && !always_leaves(vm) && !is_leaving(vm)
+}
+
+/// The options with which `drain` migrates VMs.
+pub fn options(drain: Drain) -> DrainMigration {
+    drain.migration.unwrap_or(DrainMigration { allows_cold: true, ..DrainMigration::default() })
+}
+
+/// Why the nodes refuse each VM of `plan` that has no destination, after the other VMs have moved.
+pub fn refusals(state: &State, plan: &[Departure<'_>]) -> BTreeMap<VmId, Vec<HostReason>> {
+    let after = carried_out(state, plan);
+    let policy = Policy::of(&after.scheduler);
+    let batch = queue::run(&after, &policy, &BTreeSet::new()).batch.for_migrations();
+    let stuck = plan.iter().filter(|it| it.step.lacks_destination());
+    stuck.map(|it| (it.vm.id, batch.reasons(it.vm).refusals)).collect()
+}
+
+/// `state` after the moves of `plan`.
+pub(crate) fn carried_out(state: &State, plan: &[Departure<'_>]) -> State {
+    let mut after = complete_migrations(state);
+    for departure in plan {
+        if let Step::Migrates { to, .. } | Step::Restarts { to } = departure.step {
+            migrate(&mut after, departure.vm.id, to);
+        }
+    }
+    after
+}
+
+impl Step {
+    pub(crate) fn lacks_destination(&self) -> bool {
+        matches!(self, Self::Blocked(hindrance) if hindrance.kind == HindranceKind::NoDestination)
+    }
 }
 
 /// The VMs that would block a new drain of `node` that migrates without a fallback. If there are none, the node can be emptied.
@@ -115,16 +170,21 @@ fn blockers(state: &State, plan: &[Departure<'_>]) -> Vec<Blocker> {
 
 /// The VMs of `node` in the order in which they leave, after those that have been handed over and are still arriving.
 pub fn plan<'a>(state: &'a State, node: &Node, drain: Drain) -> Vec<Departure<'a>> {
-    let migration = drain.migration.unwrap_or_default();
+    let (migration, moves_all) = (options(drain), drain.migration.is_some());
+    let mut after = complete_migrations(state);
+    restart::complete(state, &mut after);
     let mut planner = Planner {
         state,
-        after: complete_migrations(state),
+        after,
         node,
         pinned: migration.has_fallback.then_some(drain.pinned),
+        unmoved: (!moves_all).then_some(drain.pinned),
         migration,
         attempts: Attempts::of(state, node, migration.round),
+        restarts: BTreeMap::new(),
     };
-    let mut vms: Vec<&Vm> = state.vms_on(node.id).collect();
+    let is_concerned = |vm: &&Vm| moves_all || may_run(vm) || state.migration_of(vm).is_some();
+    let mut vms: Vec<&Vm> = state.vms_on(node.id).filter(is_concerned).collect();
     // Running VMs get the free capacity first.
     vms.sort_by_key(|vm| {
         let (priority, order) = (vm.spec.scheduling.priority, vm.spec.policies.start_order);
@@ -153,7 +213,11 @@ struct Planner<'a> {
     migration: DrainMigration,
     /// The fallback for VMs that cannot migrate.
     pinned: Option<DrainPinned>,
+    /// The choice for pinned VMs, if the drain moves only failover VMs.
+    unmoved: Option<DrainPinned>,
     attempts: Attempts,
+    /// The restarts that are planned so far, with their nodes.
+    restarts: BTreeMap<VmId, NodeId>,
 }
 
 impl Planner<'_> {
@@ -163,6 +227,10 @@ impl Planner<'_> {
             && (node.up || !operation.is_committing)
         {
             return Step::Migrating { operation: operation.id };
+        }
+        let pinned = || Hindrance::new(HindranceKind::Vm, codes::drain_pinned_vm());
+        if node.id == self.node.id && self.unmoved.is_some_and(|choice| is_kept(vm, choice)) {
+            return Step::Stays(pinned());
         }
         if !node.up {
             let hindrance = Hindrance::new(HindranceKind::NodeDown, codes::drain_node_down(&node.name));
@@ -185,6 +253,14 @@ impl Planner<'_> {
         if is_stopped_here && self.pinned.is_some() && !self.migration.allows_cold {
             return Step::Stays(Hindrance::new(HindranceKind::Vm, codes::drain_stopped_vm()));
         }
+        if self.unmoved.is_some() && !always_leaves(vm) && !is_leaving(vm) {
+            return if vm.power.want == WantPower::Off { Step::Stopping } else { Step::Stops(pinned()) };
+        }
+        // Nodes report these facts as soon as their cluster has migrations.
+        let must_restart = self.node.migration_facts().is_none() || self.restarts.contains_key(&vm.id);
+        if must_restart && let Some(to) = self.restart(vm) {
+            return Step::Restarts { to };
+        }
         if self.is_busy(vm) {
             return Step::Waits;
         }
@@ -196,8 +272,22 @@ impl Planner<'_> {
                 migrate(&mut self.after, vm.id, to);
                 Step::Migrates { to, is_live }
             }
-            Err(hindrance) => self.fall_back(vm, hindrance),
+            Err(hindrance) if hindrance.kind == HindranceKind::Cancelled => self.fall_back(vm, hindrance),
+            Err(hindrance) => {
+                self.restart(vm).map_or_else(|| self.fall_back(vm, hindrance), |to| Step::Restarts { to })
+            }
         }
+    }
+
+    /// The node on which `vm` can restart. A drain of all VMs stops a guest only if the operator chose that.
+    fn restart(&mut self, vm: &Vm) -> Option<NodeId> {
+        if self.unmoved.is_none() || is_leaving(vm) {
+            return None;
+        }
+        if !self.restarts.contains_key(&vm.id) {
+            self.restarts.extend(restart::plan(self.state, &mut self.after, vm)?);
+        }
+        self.restarts.get(&vm.id).copied()
     }
 
     /// A drain that is done stays done when its node is switched off.
@@ -217,6 +307,9 @@ impl Planner<'_> {
     }
 
     fn destination(&self, vm: &Vm) -> Result<(NodeId, bool), Hindrance> {
+        if !self.state.supports(Feature::Migrations) {
+            return Err(Hindrance::new(HindranceKind::Vm, codes::drain_needs_migrations()));
+        }
         let request = request(self.migration, false);
         if let Some(reason) = fixed_node(self.state, vm, &request) {
             return Err(Hindrance::new(HindranceKind::FixedNode, reason));

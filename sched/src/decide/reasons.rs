@@ -59,36 +59,4 @@ impl Reasons {
             || !self.refusals.iter().zip(&vm.refusals).all(is_same)
             || vm.fault.as_ref().is_none_or(|fault| fault.message != summary())
     }
-
-    /// Replaces the reason of a host that refuses, which the filter `counted` has in the counts so far.
-    pub fn replace(&mut self, reason: HostReason, counted: Option<&str>) {
-        if let Some(count) = counted.and_then(|by| self.counts.get_mut(by)) {
-            *count -= 1;
-        }
-        self.counts.retain(|_, count| *count > 0);
-        *self.counts.entry(reason.by.clone()).or_default() += 1;
-        match self.refusals.binary_search_by_key(&reason.node, |refusal| refusal.node) {
-            Ok(known) => self.refusals[known] = reason,
-            Err(at) => {
-                self.refusals.insert(at, reason);
-                self.drop_one_too_many(at);
-            }
-        }
-    }
-
-    /// If there are too many refusals, drops one other than that at `kept`, if possible one whose filter has
-    /// further refusals.
-    fn drop_one_too_many(&mut self, kept: usize) {
-        if self.refusals.len() <= REASONS_MAX {
-            return;
-        }
-        let others = || (0..self.refusals.len()).rev().filter(|at| *at != kept);
-        let is_told_again = |at: &usize| {
-            let by = &self.refusals[*at].by;
-            self.refusals.iter().filter(|refusal| refusal.by == *by).count() > 1
-        };
-        if let Some(dropped) = others().find(is_told_again).or_else(|| others().next()) {
-            self.refusals.remove(dropped);
-        }
-    }
 }

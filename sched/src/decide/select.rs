@@ -226,12 +226,6 @@ impl<'a> Batch<'a> {
         Reasons { counts, refusals, batch: None }
     }
 
-    /// The filter by which `node` is among the hosts that refuse `vm`.
-    pub fn refusing(&self, vm: &'a Vm, node: NodeId) -> Option<&'static str> {
-        let at = self.hosts.binary_search_by_key(&node, Host::id).ok()?;
-        Some(self.policy.refusing(&self.request(vm), &self.hosts[at])?.name())
-    }
-
     /// Why each host refuses `vm` with the batch's claims so far; hosts that fit are left out.
     pub fn refusals(&self, vm: &'a Vm) -> Vec<HostReason> {
         let request = self.request(vm);

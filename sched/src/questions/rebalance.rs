@@ -9,7 +9,7 @@
 //!
 //! Greedy: the move that gains most, then the next on the picture it leaves; each VM once. Every move gains something,
 //! so a plan ends, and no later plan undoes it. The threshold applies to the whole plan, because each of many small VMs
-//! gains little. Only a move that discards a disk must reach it alone.
+//! gains little. Only a move that stops a guest must reach it alone.
 //! VMs that are on their way by an earlier plan count where they go.
 
 mod balance;
@@ -17,5 +17,5 @@ mod due;
 mod plan;
 
 pub use self::balance::under_way;
-pub use self::due::{MOVES_AT_ONCE, due};
-pub use self::plan::{Bounds, Method, Move, Plan, UnmovableVm, rebalance, rebalance_by};
+pub use self::due::due;
+pub use self::plan::{Bounds, Move, Plan, Scope, UnmovableVm, rebalance};

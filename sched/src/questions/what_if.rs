@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_model::codes;
 use holm_model::node::{Drain, DrainPinned, Node};
+use holm_model::switch_off::may_run;
 use holm_model::vm::{DEFAULT_STOP_TIMEOUT_S, HostReason, Vm, VmStatus};
 use holm_model::{NodeId, State, Timestamp, VmId};
 use serde::{Deserialize, Serialize};
@@ -22,9 +23,9 @@ pub use self::copies::LostCopy;
 use self::copies::{lost_copies, without_copy};
 pub use self::hindrance::{Voters, hindrances_of_any_loss};
 use self::hindrance::{without_fence, without_majority};
-use crate::decide::drain_outlook::{DrainAction, DrainOutlook, RemainingVm, may_run};
-use crate::decide::hypothetical_state::{change, displace, migrate, place};
+use crate::decide::hypothetical_state::{change, place};
 use crate::decide::migrating_drain::{self, Hindrance, Step};
+use crate::decide::queue;
 use crate::decide::reasons::{REASONS_MAX, Reasons};
 use crate::decide::relocate::{Relocation, displace_all, moves_by_itself, without_nodes};
 use crate::questions::advice::{Advice, AdviceCollector};
@@ -240,78 +241,62 @@ impl Simulation {
 
     /// Empties these nodes as the drain controller would; `state` is the state before.
     fn empty(&mut self, state: &State, drain: &[NodeId]) {
-        let drained: BTreeSet<NodeId> = drain.iter().copied().collect();
-        let (imagined, policy) = (self.after.clone(), Policy::of(&self.after.scheduler));
-        let outlook = DrainOutlook::new(&imagined, &policy, &BTreeSet::new());
-        let is_asked =
-            |left: &&RemainingVm<'_>| drained.contains(&left.node) && left.vm.status != VmStatus::Deleting;
-        let mut seen = self.empty_by_migration(&imagined, &drained);
-        for left in outlook.left.iter().filter(is_asked) {
-            seen.insert(left.vm.id);
-            let by_itself = !self.held.contains(&left.node);
-            let (vm, name, from) = (left.vm.id, left.vm.name.clone(), left.node);
-            let said = state.nodes.get(&from).is_some_and(|node| node.drain.is_some());
-            let how = match left.next {
-                DrainAction::Moves { to } => {
-                    displace(&mut self.after, left.vm);
-                    place(&mut self.after, vm, to);
-                    self.answer.moves.push(Move { vm, name, from, to, by_itself });
+        for id in BTreeSet::from_iter(drain) {
+            let before = self.after.clone();
+            let Some((node, drain)) = before.nodes.get(id).and_then(|node| Some((node, node.drain?))) else {
+                continue;
+            };
+            let has_begun = state.nodes.get(id).is_some_and(|node| node.drain.is_some());
+            self.follow_drain(&before, node, drain, has_begun);
+            let off = state.vms_on(*id).filter(|vm| {
+                drain.migration.is_none()
+                    && !may_run(vm)
+                    && vm.status != VmStatus::Deleting
+                    && state.migration_of(vm).is_none()
+            });
+            let stays =
+                |vm: &Vm| StayingVm { vm: vm.id, name: vm.name.clone(), from: *id, how: StayReason::Off };
+            self.answer.stays.extend(off.map(stays));
+        }
+    }
+
+    /// Carries out the plan of one drain. Its choice for pinned VMs is known only if it `has_begun`.
+    fn follow_drain(&mut self, state: &State, node: &Node, drain: Drain, has_begun: bool) {
+        let (from, by_itself) = (node.id, !self.held.contains(&node.id));
+        let plan = migrating_drain::plan(state, node, drain);
+        let (after, policy) = (migrating_drain::carried_out(state, &plan), Policy::of(&state.scheduler));
+        let batch = queue::run(&after, &policy, &BTreeSet::new()).batch.for_migrations();
+        for departure in plan.iter().filter(|it| it.vm.status != VmStatus::Deleting) {
+            let (vm, name) = (departure.vm.id, departure.vm.name.clone());
+            let how = match &departure.step {
+                Step::Migrates { to, .. } | Step::Restarts { to } => {
+                    self.answer.moves.push(Move { vm, name, from, to: *to, by_itself });
                     continue;
                 }
-                DrainAction::Stuck | DrainAction::AwaitsCopy { .. } => {
+                step if step.lacks_destination() && drain.migration.is_none() => {
                     if self.answer.stuck.len() < ADVISED_MAX {
-                        self.advice.add_batch(&outlook.batch, left.vm, &self.nodes);
+                        self.advice.add_batch(&batch, departure.vm, &self.nodes);
                     }
-                    let reasons = outlook.reasons_of(left, self.answer.worded());
-                    self.answer.strand(left.vm, from, by_itself, reasons);
+                    let reasons = batch.reasons_of(departure.vm, self.answer.worded());
+                    self.answer.strand(departure.vm, from, by_itself, reasons);
                     continue;
                 }
-                DrainAction::Stops | DrainAction::Kept if !said => StayReason::StopsOrKept,
-                DrainAction::Stops | DrainAction::Stopping => StayReason::Stops,
-                DrainAction::Kept => StayReason::Kept,
-                DrainAction::Leaving => StayReason::Leaving,
+                Step::Blocked(Hindrance { reason, .. }) | Step::AwaitsCopy(reason) => {
+                    let refusal =
+                        HostReason { node: from, by: "Migration".to_owned(), message: reason.clone() };
+                    let reasons = Reasons { refusals: vec![refusal], ..Reasons::default() };
+                    self.answer.strand(departure.vm, from, by_itself, reasons);
+                    continue;
+                }
+                Step::Migrating { .. } | Step::Waits => StayReason::Leaving,
+                Step::Stops(_) if !has_begun => StayReason::StopsOrKept,
+                Step::Stops(_) | Step::Stopping => StayReason::Stops,
+                Step::Stays(_) if may_run(departure.vm) => StayReason::Kept,
+                Step::Stays(_) => StayReason::Off,
             };
             self.answer.stays.push(StayingVm { vm, name, from, how });
         }
-        let off = drained.iter().flat_map(|node| state.vms_on(*node).map(move |vm| (vm, *node)));
-        let off = off.filter(|(vm, _)| vm.status != VmStatus::Deleting && !seen.contains(&vm.id));
-        self.answer.stays.extend(off.map(|(vm, from)| {
-            let name = vm.name.clone();
-            StayingVm { vm: vm.id, name, from, how: StayReason::Off }
-        }));
-    }
-
-    /// Empties those nodes of `drained` whose drain migrates, and returns their VMs.
-    fn empty_by_migration(&mut self, state: &State, drained: &BTreeSet<NodeId>) -> BTreeSet<VmId> {
-        let mut seen = BTreeSet::new();
-        for node in drained.iter().filter_map(|id| state.nodes.get(id)) {
-            let Some(drain) = node.drain.filter(|drain| drain.migration.is_some()) else { continue };
-            let (from, by_itself) = (node.id, !self.held.contains(&node.id));
-            for departure in migrating_drain::plan(&self.after.clone(), node, drain) {
-                let (vm, name) = (departure.vm.id, departure.vm.name.clone());
-                seen.insert(vm);
-                let how = match departure.step {
-                    _ if departure.vm.status == VmStatus::Deleting => continue,
-                    Step::Migrates { to, .. } => {
-                        migrate(&mut self.after, vm, to);
-                        self.answer.moves.push(Move { vm, name, from, to, by_itself });
-                        continue;
-                    }
-                    Step::Blocked(Hindrance { reason, .. }) | Step::AwaitsCopy(reason) => {
-                        let refusal = HostReason { node: from, by: "Migration".to_owned(), message: reason };
-                        let reasons = Reasons { refusals: vec![refusal], ..Reasons::default() };
-                        self.answer.strand(departure.vm, from, by_itself, reasons);
-                        continue;
-                    }
-                    Step::Migrating { .. } | Step::Waits => StayReason::Leaving,
-                    Step::Stops(_) | Step::Stopping => StayReason::Stops,
-                    Step::Stays(_) if may_run(departure.vm) => StayReason::Kept,
-                    Step::Stays(_) => StayReason::Off,
-                };
-                self.answer.stays.push(StayingVm { vm, name, from, how });
-            }
-        }
-        seen
+        self.after = after.clone();
     }
 }
 

@@ -9,7 +9,7 @@ use holm_model::vm::{OnNoHost, StopMode, Vm, VmStatus};
 use holm_model::{Actor, Command, NodeId, Outcome, Reason, Reply, Revision, Timestamp, VmId, invariant};
 use holm_sched::admission::{admitted_at, is_judged, objections};
 use holm_sched::controllers::Placement;
-use holm_sched::rebalance::{Bounds, due};
+use holm_sched::rebalance::{Bounds, Scope, due};
 use holm_sched::{Controller, Facts, NPlusOneChecker, Policy, n_plus_one, rebalance};
 use holm_wording::Worded;
 use proptest::prelude::*;
@@ -131,7 +131,7 @@ fn a_rebalance_begins_no_move_to_where_failover_vms_would_go() {
     let (mut cluster, moved) = one_node_for_a_large_one();
     let begun = |cluster: &Cluster| {
         let policy = Policy::of(&cluster.state.scheduler);
-        let plan = rebalance(&cluster.state, &policy, Bounds::default());
+        let plan = rebalance(&cluster.state, &policy, Bounds::default(), Scope::Failover);
         assert_eq!(
             plan.moves.iter().map(|planned| (planned.vm, planned.to)).collect::<Vec<_>>(),
             [(moved, NodeId(2))]
@@ -162,7 +162,7 @@ fn commands_that_take_room_on_another_node_are_judged() {
     // A move to the only node that could take a large VM.
     let (mut cluster, moved) = one_node_for_a_large_one();
     let epoch = cluster.record(moved).claim.as_ref().expect("it is placed").epoch;
-    let moves = vec![Relocation { vm: moved, epoch, to: NodeId(2), gain: 0 }];
+    let moves = vec![Relocation { vm: moved, epoch, to: NodeId(2), gain: 0, cold: false }];
     let planned = Some(1);
     let move_it = Command::MoveVms(MoveVms {
         later: Vec::new(),
@@ -357,7 +357,7 @@ pub fn any_command(cluster: &mut Cluster, dice: &mut Dice) -> Command {
         _ => {
             let (vm, to) = (some(dice), dice.pick(&nodes));
             let epoch = cluster.record(vm).claim.as_ref().map(|claim| claim.epoch).unwrap_or_default();
-            let moves = vec![Relocation { vm, epoch, to, gain: 0 }];
+            let moves = vec![Relocation { vm, epoch, to, gain: 0, cold: false }];
             Command::MoveVms(MoveVms {
                 later: Vec::new(),
                 migration: None,

@@ -4,20 +4,24 @@
 use std::collections::BTreeSet;
 
 use holm_model::command::{Command, ReleaseCause, SetNodeDrain, SetVmPolicies};
+use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
 use holm_model::node::DrainPinned;
 use holm_model::vm::{Availability, DiskLoss, ObservedState, StopMode, VmStatus, WantPower};
+use holm_model::workflow::Ending;
 use holm_model::{NodeId, VmId};
 use holm_sched::controllers::Drain;
 use holm_sched::controllers::drain::{MOVES_AT_ONCE, STOPS_AT_ONCE};
-use holm_sched::drain_outlook::{DrainAction, DrainOutlook};
-use holm_sched::reasons::REASONS_MAX;
-use holm_sched::{Controller, Facts, Policy};
+use holm_sched::migrating_drain::{Step, plan, refusals};
+use holm_sched::{Controller, Facts};
 use holm_wording::Worded;
 
-use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM};
+use crate::cluster::{Cluster, HostSize, MEDIUM, SMALL_VM, strings};
 
 const FULL: HostSize = HostSize { vcpus: 0, memory_mib: 0, disk_gib: 0 };
+
+/// Such a VM restarts on another node, unless its node reports the facts for migrations.
+const DISKLESS: Size = Size { disk_gib: 0, ..SMALL_VM };
 
 fn decide(cluster: &Cluster) -> Vec<Command> {
     Drain.decide(&cluster.state, &Facts { now: cluster.now, ..Facts::default() })
@@ -40,10 +44,16 @@ fn stopping(commands: &[Command]) -> Vec<VmId> {
 }
 
 /// The next step of each VM that is left.
-fn next(cluster: &Cluster) -> Vec<(VmId, DrainAction)> {
-    let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
-    outlook.left.iter().map(|left| (left.vm.id, left.next.clone())).collect()
+fn next(cluster: &Cluster) -> Vec<(VmId, &'static str)> {
+    let node = &cluster.state.nodes[&NodeId(1)];
+    let name = |step: &Step| match step {
+        Step::Migrating { .. } | Step::Waits => "leaving",
+        Step::Blocked(_) => "stuck",
+        Step::Stopping => "stopping",
+        Step::Stays(_) => "kept",
+        _ => "next",
+    };
+    plan(&cluster.state, node, node.drain.unwrap()).iter().map(|it| (it.vm.id, name(&it.step))).collect()
 }
 
 /// Running VMs on node 1, whatever else there is.
@@ -52,7 +62,7 @@ fn on_first(cluster: &mut Cluster, count: usize, availability: Availability, sta
     others.iter().for_each(|node| cluster.cordon(*node, "not yet"));
     let vms: Vec<_> = (0..count)
         .map(|_| {
-            let vm = cluster.create(SMALL_VM, |vm| {
+            let vm = cluster.create(DISKLESS, |vm| {
                 vm.availability = availability;
                 vm.policies.start_order = start_order;
                 if availability == Availability::Failover {
@@ -68,6 +78,71 @@ fn on_first(cluster: &mut Cluster, count: usize, availability: Availability, sta
         cluster.uncordon(node);
     }
     vms
+}
+
+fn is_live(cluster: &Cluster, vm: VmId) -> Option<bool> {
+    cluster.migration(vm).map(|migration| migration.is_live)
+}
+
+#[test]
+fn failover_vms_migrate_live_before_pinned_ones_stop() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    cluster.report_facts(1, Default::default());
+    let pinned = cluster.small_on(1);
+    let vms = [SMALL_VM, DISKLESS].map(|size| cluster.failover_on(1, size));
+    cluster.drain(1, DrainPinned::Stop);
+    cluster.control();
+    for vm in vms {
+        assert_eq!((is_live(&cluster, vm), cluster.record(pinned).power.want), (Some(true), WantPower::On));
+        cluster.complete(vm);
+    }
+    assert_eq!(next(&cluster), [(pinned, "stopping")]);
+}
+
+#[test]
+fn failover_vm_migrates_cold_to_another_cpu() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vm = cluster.failover_on(1, SMALL_VM);
+    for (n, vendor) in [(1, "GenuineIntel"), (2, "AuthenticAMD"), (3, "AuthenticAMD")] {
+        cluster.report_with(n, |report| report.capabilities = strings(&[("cpu_vendor", vendor)]));
+    }
+    cluster.drain(1, DrainPinned::Keep);
+    cluster.control();
+    assert_eq!((is_live(&cluster, vm), &cluster.record(vm).recovery.vacate), (Some(false), &None));
+}
+
+#[test]
+fn vm_stays_after_a_live_and_a_cold_attempt_until_the_next_request() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vm = cluster.failover_on(1, SMALL_VM);
+    cluster.drain(1, DrainPinned::Stop);
+    cluster.control();
+    cluster.give_up(vm);
+    assert_eq!(is_live(&cluster, vm), Some(false));
+    cluster.tell(vm, ObservedState::Stopped);
+    cluster.give_up(vm);
+    cluster.run(vm);
+    assert_eq!((decide(&cluster), next(&cluster)), (vec![], vec![(vm, "stuck")]));
+
+    cluster.drain(1, DrainPinned::Stop);
+    cluster.control();
+    let operation = cluster.record(vm).operation;
+    cluster.drain(1, DrainPinned::Stop);
+    assert_eq!((is_live(&cluster, vm), cluster.record(vm).operation), (Some(true), operation));
+}
+
+#[test]
+fn drain_fails_if_the_majority_needs_its_node() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    cluster.state.voters = (1..=3).map(NodeId).collect();
+    let mut end_of_drain = |node| {
+        cluster.drain(node, DrainPinned::Stop);
+        cluster.set_up(node, false);
+        cluster.state.workflows.finished.values().last().unwrap().end.clone().unwrap().1
+    };
+    assert_eq!(end_of_drain(1), Ending::Succeeded);
+    let Ending::Failed(reason) = end_of_drain(2) else { panic!("the drain has not failed") };
+    assert!(reason.worded().starts_with("the voter `n1` is down"), "{reason:?}");
 }
 
 #[test]
@@ -110,10 +185,9 @@ fn a_vm_that_fits_on_no_other_node_stays_with_the_reason() {
     let vms = on_first(&mut cluster, 2, Availability::Failover, 0);
     cluster.drain(1, DrainPinned::Stop);
     assert_eq!(decide(&cluster), []);
-    assert_eq!(next(&cluster), [(vms[0], DrainAction::Stuck), (vms[1], DrainAction::Stuck)]);
-    let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
-    let refusals = outlook.reasons(&outlook.left[0]).refusals;
+    assert_eq!(next(&cluster), [(vms[0], "stuck"), (vms[1], "stuck")]);
+    let node = &cluster.state.nodes[&NodeId(1)];
+    let refusals = &refusals(&cluster.state, &plan(&cluster.state, node, node.drain.unwrap()))[&vms[0]];
     let by: Vec<_> = refusals.iter().map(|refusal| (refusal.node.0, refusal.by.as_str())).collect();
     assert_eq!(by, [(1, "ComputeStatus"), (2, "Capacity"), (3, "Capacity")]);
 }
@@ -128,7 +202,7 @@ fn a_drain_moves_no_more_vms_than_there_is_room_for() {
     assert_eq!(leaving(&commands), vms[..2]);
     cluster.carry_out(commands);
     assert_eq!(leaving(&decide(&cluster)), [], "their room is theirs before they have it");
-    assert_eq!(next(&cluster)[2], (vms[2], DrainAction::Stuck));
+    assert_eq!(next(&cluster)[2], (vms[2], "stuck"));
 }
 
 #[test]
@@ -164,7 +238,7 @@ fn pinned_vms_stop_in_the_reverse_of_the_order_in_which_they_start() {
     let commands = decide(&cluster);
     assert_eq!(stopping(&commands), database);
     cluster.carry_out(commands);
-    assert_eq!(next(&cluster), [(database[0], DrainAction::Stopping)]);
+    assert_eq!(next(&cluster), [(database[0], "stopping")]);
     cluster.tell(database[0], ObservedState::Stopped);
     assert_eq!((decide(&cluster), next(&cluster)), (vec![], vec![]));
 
@@ -182,7 +256,7 @@ fn pinned_vms_that_are_kept_run_on() {
     let commands = decide(&cluster);
     assert_eq!((leaving(&commands), stopping(&commands)), (failover.clone(), vec![]));
     cluster.carry_out(commands);
-    assert_eq!(next(&cluster), [(pinned[0], DrainAction::Kept), (failover[0], DrainAction::Leaving)]);
+    assert_eq!(next(&cluster), [(pinned[0], "kept"), (failover[0], "leaving")]);
 }
 
 #[test]
@@ -216,7 +290,7 @@ fn group_on_first(cluster: &mut Cluster, count: usize) -> Vec<VmId> {
     others.iter().for_each(|node| cluster.cordon(*node, "not yet"));
     let vms: Vec<_> = (0..count)
         .map(|_| {
-            let vm = cluster.create(SMALL_VM, |vm| {
+            let vm = cluster.create(DISKLESS, |vm| {
                 vm.availability = Availability::Failover;
                 vm.policies.disk_loss = DiskLoss::Recreate;
                 vm.scheduling.group = Some(group);
@@ -238,7 +312,7 @@ fn a_group_that_is_kept_on_one_host_leaves_it_as_a_whole_and_is_together_again_e
     let commands = decide(&cluster);
     assert_eq!(leaving(&commands), vms, "more than may else leave at once");
     cluster.carry_out(commands);
-    assert!(next(&cluster).iter().all(|(_, next)| *next == DrainAction::Leaving), "{:?}", next(&cluster));
+    assert!(next(&cluster).iter().all(|(_, next)| *next == "leaving"), "{:?}", next(&cluster));
     for vm in &vms {
         assert_eq!(cluster.record(*vm).claim.as_ref().map(|claim| claim.node), Some(NodeId(1)));
         cluster.release(*vm, ReleaseCause::Vacated);
@@ -250,7 +324,7 @@ fn a_group_that_is_kept_on_one_host_leaves_it_as_a_whole_and_is_together_again_e
 }
 
 #[test]
-fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
+fn a_group_stays_if_one_member_cannot_leave() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vms = group_on_first(&mut cluster, 2);
     let keeper = vms[1];
@@ -259,42 +333,16 @@ fn a_group_stays_if_one_member_cannot_leave_and_the_reason_names_it() {
     cluster.done(Command::SetVmPolicies(pinned));
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);
-    assert_eq!(next(&cluster)[0], (vms[0], DrainAction::Stuck));
-    let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
-    let refusals = outlook.reasons(&outlook.left[0]).refusals;
-    let told = refusals.iter().find(|refusal| refusal.node == NodeId(1)).expect("the drained node tells");
-    let name = &cluster.record(keeper).name;
-    assert!(
-        told.message.worded().contains(name) && told.message.worded().contains("--availability failover"),
-        "{told:?}"
-    );
+    assert_eq!(next(&cluster)[0], (vms[0], "stuck"));
 }
 
-/// With more hosts than reasons name, the drained node comes last, and a filter refuses it like many others.
 #[test]
-fn reasons_count_all_hosts_and_name_the_drained_node() {
-    let mut cluster = Cluster::of(&[MEDIUM; 40]);
-    let group = cluster.group(1, GroupPolicy::Affinity, None);
-    (1..40).for_each(|node| cluster.cordon(node, "test"));
-    for availability in [Availability::Failover, Availability::Pinned] {
-        let vm = cluster.create(SMALL_VM, |vm| {
-            vm.availability = availability;
-            vm.policies.disk_loss = DiskLoss::Recreate;
-            vm.scheduling.group = Some(group);
-        });
-        assert_eq!(cluster.placed_on(vm), Some(40));
-        cluster.run(vm);
-    }
-    cluster.drain(40, DrainPinned::Keep);
-    let policy = Policy::of(&cluster.state.scheduler);
-    let outlook = DrainOutlook::new(&cluster.state, &policy, &Default::default());
-    let reasons = outlook.reasons(&outlook.left[0]);
-    let counts: Vec<_> = reasons.counts.iter().map(|(by, count)| (by.as_str(), *count)).collect();
-    assert_eq!(counts, [("ComputeStatus", 39), ("ServerGroup", 1)]);
-    assert_eq!(reasons.refusals.len(), REASONS_MAX);
-    let told: Vec<_> = reasons.refusals.iter().filter(|refusal| refusal.by == "ServerGroup").collect();
-    assert!(matches!(told[..], [last] if last.node == NodeId(40)), "{told:?}");
+fn a_group_with_disks_stays() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vms = group_on_first(&mut cluster, 2);
+    cluster.state.vms.get_mut(&vms[1]).unwrap().spec.size.disk_gib = 1;
+    cluster.drain(1, DrainPinned::Stop);
+    assert_eq!((decide(&cluster), next(&cluster)), (vec![], vec![(vms[0], "stuck"), (vms[1], "stuck")]));
 }
 
 #[test]
@@ -304,5 +352,5 @@ fn a_group_for_which_no_host_has_room_stays_as_a_whole() {
     let vms = group_on_first(&mut cluster, 3);
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);
-    assert!(next(&cluster).iter().all(|(vm, next)| vms.contains(vm) && *next == DrainAction::Stuck));
+    assert!(next(&cluster).iter().all(|(vm, next)| vms.contains(vm) && *next == "stuck"));
 }

@@ -10,7 +10,7 @@ use holm_model::operation::{MigrationCause, MigrationRequest};
 use holm_model::policy::NPlusOne;
 use holm_model::{BootId, NodeId, VmId, VolumeId};
 use holm_sched::controllers::Placement;
-use holm_sched::rebalance::{Bounds, Method, due, rebalance, rebalance_by};
+use holm_sched::rebalance::{Bounds, Scope, due, rebalance};
 use holm_sched::what_if::Voters;
 use holm_sched::{Controller, Facts, Policy, n_plus_one, what_if};
 use holm_wording::Worded;
@@ -309,7 +309,7 @@ fn all_migrations_of_a_rebalance_are_due_at_once() {
     let mut cluster = Cluster::of(&[MEDIUM; 6]);
     (0..12).for_each(|n| _ = cluster.small_on(1 + n % 3));
     let policy = Policy::default();
-    let plan = rebalance_by(&cluster.state, &policy, Bounds { max_moves: 6, min_gain: 1 }, Method::Migrate);
+    let plan = rebalance(&cluster.state, &policy, Bounds { max_moves: 6, min_gain: 1 }, Scope::All);
     assert_eq!(due(&cluster.state, &policy, &plan).len(), 6);
 }
 
@@ -318,15 +318,15 @@ fn rebalance_by_migration_moves_running_pinned_vms_once() {
     let mut cluster = Cluster::of(&[MEDIUM; 2]);
     (0..4).for_each(|_| _ = cluster.small_on(1));
     let policy = Policy::default();
-    assert_eq!(rebalance(&cluster.state, &policy, Bounds::default()).moves, []);
-    let plan = rebalance_by(&cluster.state, &policy, Bounds::default(), Method::Migrate);
+    assert_eq!(rebalance(&cluster.state, &policy, Bounds::default(), Scope::Failover).moves, []);
+    let plan = rebalance(&cluster.state, &policy, Bounds::default(), Scope::All);
     let moves: Vec<_> = due(&cluster.state, &policy, &plan).into_iter().map(|of| (of.vm, of.to.0)).collect();
     assert_eq!(moves.len(), 2);
     for (vm, node) in moves {
         cluster.begin(vm, MigrationRequest { cause: MigrationCause::Rebalance, ..to(node) });
     }
     cluster.control();
-    let next = rebalance_by(&cluster.state, &policy, Bounds::default(), Method::Migrate);
+    let next = rebalance(&cluster.state, &policy, Bounds::default(), Scope::All);
     assert_eq!((next.before, next.moves), (0, Vec::new()), "one VM is copying and one is queued");
 }
 
@@ -335,11 +335,11 @@ fn rebalance_by_migration_stops_no_guest() {
     let (mut cluster, first) = differing(version("v49.0"));
     cluster.small_on(1);
     let moved = |cluster: &Cluster| -> Vec<VmId> {
-        let plan = rebalance_by(&cluster.state, &Policy::default(), Bounds::default(), Method::Migrate);
+        let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), Scope::All);
         plan.moves.iter().map(|of| of.vm).collect()
     };
     assert_eq!(moved(&cluster), []);
-    let plan = rebalance_by(&cluster.state, &Policy::default(), Bounds::default(), Method::Migrate);
+    let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), Scope::All);
     assert!(plan.fixed[0].why.contains("v49.0"), "{plan:?}");
     cluster.switch_off(first);
     assert_eq!(moved(&cluster), [first]);

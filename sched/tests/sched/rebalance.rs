@@ -1,18 +1,18 @@
 //! Tests of rebalancing: which VMs are moved, which stay, and that it ends.
 
 use holm_model::command::{Command, CreateVm, MoveVms, ReleaseCause, Relocation, RemoveNode};
-use holm_model::feasible::can_arrive;
 use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
-use holm_model::reply::Moved;
+use holm_model::limits::MOVES_AT_ONCE;
+use holm_model::operation::{MigrationCause, MigrationRequest};
 use holm_model::scheduling::Scheduling;
 use holm_model::vm::{Availability, DiskLoss, StopMode, VmStatus, WantPower};
 use holm_model::{GroupId, NodeId, Outcome, Reply, VmId};
-use holm_sched::rebalance::{Bounds, MOVES_AT_ONCE, Plan, due, rebalance, under_way};
+use holm_sched::rebalance::{Bounds, Move, Plan, Scope, due, rebalance};
 use holm_sched::{Policy, explain};
 use holm_wording::Worded;
 
-use crate::cluster::{Cluster, MEDIUM};
+use crate::cluster::{Cluster, MEDIUM, strings};
 use crate::sweep;
 use crate::world::{Dice, world};
 
@@ -35,7 +35,7 @@ fn on(cluster: &mut Cluster, node: u64, size: Size, change: impl FnOnce(&mut Cre
 }
 
 fn plan(cluster: &Cluster) -> Plan {
-    rebalance(&cluster.state, &Policy::of(&cluster.state.scheduler), Bounds::default())
+    rebalance(&cluster.state, &Policy::of(&cluster.state.scheduler), Bounds::default(), Scope::Failover)
 }
 
 /// A cluster whose balance counts vCPUs only.
@@ -45,23 +45,36 @@ fn by_cpu(multiplier: i64) -> Cluster {
     cluster
 }
 
-fn carry_out(cluster: &mut Cluster, plan: &Plan) {
-    let moves = plan.moves.iter().map(|moved| {
+/// Orders moves, and returns the refusals. Without `migration`, they are those of release 0.7.0.
+fn order(cluster: &mut Cluster, moves: &[Move], migration: Option<MigrationRequest>) -> Vec<String> {
+    let moves = moves.iter().map(|moved| {
         let epoch = cluster.record(moved.vm).claim.as_ref().expect("it is placed").epoch;
-        Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain }
+        Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain, cold: moved.cold }
     });
-    let command = MoveVms {
-        later: Vec::new(),
-        migration: None,
-        moves: moves.collect(),
-        stop: StopMode::Force,
-        planned: None,
-        admitted: None,
-    };
-    let done = cluster.done(Command::MoveVms(command));
-    assert_eq!(done.outcome, Outcome::Placed { refused: vec![] });
-    for moved in &plan.moves {
-        cluster.release(moved.vm, ReleaseCause::Vacated);
+    let (moves, stop) = (moves.collect(), StopMode::Force);
+    let command = MoveVms { later: Vec::new(), migration, moves, stop, planned: Some(1), admitted: None };
+    let Outcome::Moved { refused, .. } = cluster.done(Command::MoveVms(command)).outcome else { panic!() };
+    refused.iter().map(|(_, reason)| reason.worded()).collect()
+}
+
+fn migrate(cluster: &mut Cluster, moves: &[Move]) {
+    let request = MigrationRequest { cause: MigrationCause::Rebalance, ..MigrationRequest::default() };
+    assert_eq!(order(cluster, moves, Some(request)), [""; 0]);
+}
+
+/// Completes the migrations, and checks that the VMs are where they were moved to.
+fn arrive(cluster: &mut Cluster, moves: &[Move]) {
+    cluster.control();
+    while let Some(moved) = moves.iter().find(|moved| cluster.reserved(moved.vm).is_some()) {
+        cluster.complete(moved.vm);
+    }
+    moves.iter().for_each(|moved| assert_eq!(cluster.node_of(moved.vm), moved.to.0, "{moved:?}"));
+}
+
+fn carry_out(cluster: &mut Cluster, plan: &Plan) {
+    for moved in plan.moves.chunks(1) {
+        migrate(cluster, moved);
+        arrive(cluster, moved);
     }
 }
 
@@ -80,11 +93,6 @@ fn six_vms_on_one_of_three_hosts_become_two_on_each() {
     assert_eq!(plan.moves.iter().map(|moved| moved.gain).sum::<u64>(), 353_553);
 
     carry_out(&mut cluster, &plan);
-    cluster.placed_on(plan.moves[0].vm);
-    for moved in &plan.moves {
-        let claim = cluster.record(moved.vm).claim.as_ref().expect("it found a host");
-        assert_eq!(claim.node, moved.to, "where it was moved to");
-    }
     assert_eq!(self::plan(&cluster).moves, []);
 }
 
@@ -108,30 +116,17 @@ fn vms_that_cannot_move_are_listed_with_the_reason() {
             on(&mut cluster, 1, ONE, |_| {}),
             "the VM is pinned and running. Add --migrate, or use `holm vm migrate`",
         ),
-        (on(&mut cluster, 1, disk, |_| {}), "the VM would lose its local disk (`disk_loss: refuse`)"),
+        (on(&mut cluster, 1, disk, |_| {}), "the VM is pinned. Add --migrate, or use `holm vm migrate`"),
         (
             on(&mut cluster, 1, ONE, |vm| vm.node = Some(NodeId(1))),
             "the VM is bound to its node. Release it with `holm vm set NAME --any-node`",
         ),
     ];
+    cluster.switch_off(cases[1].0);
     let plan = plan(&cluster);
     assert_eq!(plan.moves, []);
     let fixed: Vec<_> = plan.fixed.iter().map(|fixed| (fixed.vm, fixed.why.as_str())).collect();
     assert_eq!(fixed, cases);
-    for (vm, why) in cases {
-        let epoch = cluster.record(vm).claim.as_ref().expect("it is placed").epoch;
-        let moves = vec![Relocation { vm, epoch, to: NodeId(2), gain: 0 }];
-        let done = cluster.done(Command::MoveVms(MoveVms {
-            later: Vec::new(),
-            migration: None,
-            moves,
-            stop: StopMode::Force,
-            planned: None,
-            admitted: None,
-        }));
-        let Outcome::Placed { refused } = done.outcome else { panic!("{done:?}") };
-        assert!(refused[0].1.worded().ends_with(why), "{refused:?}");
-    }
 }
 
 #[test]
@@ -147,11 +142,15 @@ fn groups_stay_apart_and_the_bounds_hold() {
     }
     (0..3).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
     let policy = Policy::of(&cluster.state.scheduler);
-    let of = |max_moves, min_gain| rebalance(&cluster.state, &policy, Bounds { max_moves, min_gain }).moves;
+    let of = |max_moves, min_gain| {
+        rebalance(&cluster.state, &policy, Bounds { max_moves, min_gain }, Scope::Failover).moves
+    };
     // 4, 2, 2 of 8: one move more would only exchange places; a member of the group could not go at all.
     assert!(of(10, 1).iter().all(|moved| cluster.record(moved.vm).spec.scheduling.group.is_none()));
     (0..2).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
-    let of = |max_moves, min_gain| rebalance(&cluster.state, &policy, Bounds { max_moves, min_gain }).moves;
+    let of = |max_moves, min_gain| {
+        rebalance(&cluster.state, &policy, Bounds { max_moves, min_gain }, Scope::Failover).moves
+    };
     let moves = of(10, 1);
     assert_eq!(moves.len(), 2, "6, 2, 2 become 4, 3, 3");
     assert!(moves.iter().all(|moved| cluster.record(moved.vm).spec.scheduling.group.is_none()));
@@ -161,19 +160,26 @@ fn groups_stay_apart_and_the_bounds_hold() {
 }
 
 #[test]
-fn only_moves_that_keep_their_disks_add_up_to_the_threshold() {
+fn guest_is_stopped_only_for_a_move_that_reaches_the_threshold_alone() {
     let mut cluster = by_cpu(1000);
     (0..4).for_each(|_| _ = on(&mut cluster, 1, Size { disk_gib: 1, ..ONE }, failover));
     let policy = Policy::of(&cluster.state.scheduler);
-    let moves = |cluster: &Cluster, min_gain| {
-        rebalance(&cluster.state, &policy, Bounds { max_moves: 10, min_gain }).moves
+    let cold = |cluster: &Cluster, min_gain, scope| {
+        let plan = rebalance(&cluster.state, &policy, Bounds { max_moves: 10, min_gain }, scope);
+        Vec::from_iter(plan.moves.iter().map(|moved| moved.cold))
     };
-    let largest = |cluster: &Cluster| moves(cluster, 1).iter().map(|it| it.gain).max().unwrap();
-    assert_eq!(moves(&cluster, largest(&cluster) + 1), []);
+    let above_each = plan(&cluster).moves.iter().map(|it| it.gain).max().unwrap() + 1;
+    assert_eq!(cold(&cluster, above_each, Scope::Failover), [false; 2]);
 
-    let diskless: Vec<VmId> = (0..2).map(|_| on(&mut cluster, 1, ONE, failover)).collect();
-    let moved: Vec<VmId> = moves(&cluster, largest(&cluster) + 1).iter().map(|it| it.vm).collect();
-    assert_eq!(moved, diskless);
+    for (n, vendor) in [(1, "GenuineIntel"), (2, "AuthenticAMD"), (3, "AuthenticAMD")] {
+        cluster.report_with(n, |report| report.capabilities = strings(&[("cpu_vendor", vendor)]));
+    }
+    assert_eq!(cold(&cluster, above_each, Scope::Failover), [true; 0]);
+    assert_eq!(cold(&cluster, 1, Scope::All), [true; 0]);
+    assert_eq!(cold(&cluster, 1, Scope::Failover), [true; 2]);
+    let (_, begun) = begin(&mut cluster);
+    assert!(!cluster.migration(begun[0].vm).unwrap().is_live);
+    arrive(&mut cluster, &begun);
 }
 
 #[test]
@@ -206,14 +212,15 @@ fn vms_that_a_filter_keeps_in_place_are_listed() {
     );
 }
 
-/// Six VMs that are off on the first of three hosts, one of which was moved, and the node it was moved to.
+/// Six VMs that are off on the first of three hosts, one of which release 0.7.0 has moved, and the node it was moved to.
 fn moved_while_off() -> (Cluster, VmId, u64) {
     let mut cluster = by_cpu(1000);
     let vms = [0; 6].map(|_| on(&mut cluster, 1, ONE, |_| {}));
     vms.iter().for_each(|vm| cluster.switch_off(*vm));
     let moves = plan(&cluster).moves[..1].to_vec();
     let (vm, to) = (moves[0].vm, moves[0].to.0);
-    carry_out(&mut cluster, &Plan { moves, ..Plan::default() });
+    assert_eq!(order(&mut cluster, &moves, None), [""; 0]);
+    cluster.release(vm, ReleaseCause::Vacated);
     let record = cluster.record(vm);
     assert_eq!((record.status, record.claim.is_some()), (VmStatus::Shutoff, false), "off, and on no node");
     assert_eq!(cluster.placed_on(vm), None, "it is not wanted");
@@ -266,124 +273,24 @@ fn a_moved_vm_goes_elsewhere_when_its_new_node_is_full() {
 }
 
 /// Begins the moves of the plan that may begin now, as an operator's call does.
-fn begin(cluster: &mut Cluster) -> (usize, Vec<Moved>) {
+fn begin(cluster: &mut Cluster) -> (usize, Vec<Move>) {
     let policy = Policy::of(&cluster.state.scheduler);
-    let plan = rebalance(&cluster.state, &policy, Bounds { max_moves: 100, min_gain: 10_000 });
-    let due = due(&cluster.state, &policy, &plan);
-    if due.is_empty() {
-        return (plan.moves.len(), Vec::new());
+    let plan =
+        rebalance(&cluster.state, &policy, Bounds { max_moves: 100, min_gain: 10_000 }, Scope::Failover);
+    let due = Vec::from_iter(due(&cluster.state, &policy, &plan).into_iter().cloned());
+    if !due.is_empty() {
+        migrate(cluster, &due);
     }
-    let moves = due.into_iter().map(|moved| {
-        let epoch = cluster.record(moved.vm).claim.as_ref().expect("it is placed").epoch;
-        Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain }
-    });
-    let (moves, planned) = (moves.collect(), Some(plan.moves.len() as u32));
-    let done = cluster.done(Command::MoveVms(MoveVms {
-        later: Vec::new(),
-        migration: None,
-        moves,
-        stop: StopMode::Force,
-        planned,
-        admitted: None,
-    }));
-    let Outcome::Moved { begun, refused, .. } = done.outcome else { panic!("{done:?}") };
-    assert_eq!(refused, []);
-    (plan.moves.len(), begun)
-}
-
-/// Lets the VMs of begun moves leave, and checks that they are placed where they were moved to.
-fn arrive(cluster: &mut Cluster, begun: &[Moved]) {
-    begun.iter().for_each(|moved| cluster.release(moved.vm, ReleaseCause::Vacated));
-    for moved in begun {
-        assert_eq!(cluster.placed_on(moved.vm), Some(moved.to.0), "where it was moved to");
-        cluster.run(moved.vm);
-    }
+    (plan.moves.len(), due)
 }
 
 #[test]
-fn a_few_moves_are_under_way_at_a_time_and_the_rest_follows() {
+fn a_move_of_an_earlier_release_beside_too_many_is_refused() {
     let mut cluster = by_cpu(1000);
     (0..8).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
-    let (planned, begun) = begin(&mut cluster);
-    assert_eq!((planned, begun.len()), (5, MOVES_AT_ONCE));
-    // VMs under way count where they go, so only moves that were not begun are left to make.
-    let (planned, more) = begin(&mut cluster);
-    assert_eq!((planned, more), (1, vec![]));
-    arrive(&mut cluster, &begun);
-    let (planned, begun) = begin(&mut cluster);
-    assert_eq!((planned, begun.len()), (1, 1));
-    arrive(&mut cluster, &begun);
-    assert_eq!(begin(&mut cluster), (0, vec![]));
-}
-
-#[test]
-fn moves_from_a_node_that_is_down_delay_no_others() {
-    let mut cluster = by_cpu(1000);
-    (0..8).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
-    let (_, begun) = begin(&mut cluster);
-    assert_eq!(begun.len(), MOVES_AT_ONCE);
-    (0..4).for_each(|_| _ = on(&mut cluster, 2, ONE, failover));
-    assert_eq!(begin(&mut cluster).1, [], "as many as may be are under way");
-    cluster.set_up(1, false);
-    let (planned, begun) = begin(&mut cluster);
-    assert!(planned > 0 && !begun.is_empty(), "{begun:?} of {planned}");
-    cluster.set_up(1, true);
-    assert_eq!(begin(&mut cluster).1, [], "they go on, and count again");
-}
-
-#[test]
-fn moves_to_a_cordoned_node_delay_no_others() {
-    let mut cluster = by_cpu(1000);
-    (0..8).for_each(|_| _ = on(&mut cluster, 1, ONE, failover));
-    let (_, begun) = begin(&mut cluster);
-    assert_eq!(begun.len(), MOVES_AT_ONCE);
-    begun.iter().for_each(|moved| cluster.release(moved.vm, ReleaseCause::Vacated));
-    let counted = |cluster: &Cluster| {
-        under_way(&cluster.state).filter(|(vm, _)| can_arrive(&cluster.state, vm)).count()
-    };
-    let to_second = begun.iter().filter(|moved| moved.to == NodeId(2)).count();
-    assert!(to_second > 0 && counted(&cluster) == MOVES_AT_ONCE, "{begun:?}");
-    cluster.cordon(2, "test");
-    assert_eq!(counted(&cluster), MOVES_AT_ONCE - to_second);
-    cluster.uncordon(2);
-    cluster.set_up(2, false);
-    assert_eq!(counted(&cluster), MOVES_AT_ONCE - to_second);
-    cluster.set_up(2, true);
-    assert_eq!(counted(&cluster), MOVES_AT_ONCE, "they go on, and count again");
-}
-
-/// Apply counts moves under way as `due` does, and its refusal names one of them.
-#[test]
-fn a_move_beside_too_many_names_one_under_way() {
-    let mut cluster = by_cpu(1000);
-    let vms: Vec<VmId> = (0..8).map(|_| on(&mut cluster, 1, ONE, failover)).collect();
-    let (_, begun) = begin(&mut cluster);
-    begun.iter().for_each(|moved| cluster.release(moved.vm, ReleaseCause::Vacated));
-    let next = *vms.iter().find(|vm| cluster.record(**vm).claim.is_some()).expect("some have stayed");
-    let epoch = cluster.record(next).claim.as_ref().expect("it has not left").epoch;
-    let told = |cluster: &mut Cluster| {
-        let moves = vec![Relocation { vm: next, epoch, to: NodeId(3), gain: 0 }];
-        let moves = MoveVms {
-            later: Vec::new(),
-            migration: None,
-            moves,
-            stop: StopMode::Force,
-            planned: Some(1),
-            admitted: None,
-        };
-        match cluster.apply(Command::MoveVms(moves)) {
-            Reply::Done(done) => match done.outcome {
-                Outcome::Moved { refused, .. } => refused.first().map(|(_, reason)| reason.worded()),
-                other => panic!("{other:?}"),
-            },
-            other => panic!("{other:?}"),
-        }
-    };
-    let refused = told(&mut cluster).expect("four are under way");
-    assert!(refused.contains("including that of `"), "{refused}");
-    assert!(begun.iter().any(|moved| refused.contains(&cluster.record(moved.vm).name)), "{refused}");
-    cluster.cordon(2, "test");
-    assert_eq!(told(&mut cluster), None, "those that wait for node 2 are not waited for");
+    let moves = plan(&cluster).moves;
+    let refused = order(&mut cluster, &moves[..=MOVES_AT_ONCE], None);
+    assert!(matches!(&refused[..], [last] if last.contains("including that of `")), "{refused:?}");
 }
 
 #[test]
@@ -411,7 +318,7 @@ fn a_move_to_a_host_whose_room_is_taken_by_vms_on_their_way_is_refused() {
     let mut moved = |vms: &[VmId]| {
         let to = |vm: &VmId| {
             let epoch = cluster.record(*vm).claim.as_ref().expect("it is placed").epoch;
-            Relocation { vm: *vm, epoch, to: NodeId(2), gain: 0 }
+            Relocation { vm: *vm, epoch, to: NodeId(2), gain: 0, cold: false }
         };
         let (moves, stop) = (vms.iter().map(to).collect(), StopMode::Force);
         let done = cluster.done(Command::MoveVms(MoveVms {
@@ -443,7 +350,6 @@ fn plans_of_many_moves_are_carried_out_a_few_at_a_time() {
             if begun.is_empty() {
                 break;
             }
-            assert!(begun.len() <= MOVES_AT_ONCE);
             together += usize::from(begun.len() > 1);
             moved += begun.len();
             arrive(&mut cluster, &begun);
@@ -491,13 +397,8 @@ fn plans_of_random_clusters_are_carried_out_and_come_to_an_end() {
             if plan.moves.is_empty() {
                 break;
             }
-            for one in &plan.moves {
-                let single = Plan { moves: vec![one.clone()], ..Plan::default() };
-                carry_out(&mut cluster, &single);
-                assert_eq!(cluster.placed_on(one.vm), Some(one.to.0), "seed {seed}: {}", one.name);
-                cluster.run(one.vm);
-                moved += 1;
-            }
+            carry_out(&mut cluster, &plan);
+            moved += plan.moves.len();
             last = Some(plan.after);
         }
     }

@@ -3,7 +3,7 @@
 use holm_model::command::{Command, CreateLocalVolume};
 use holm_model::vm::{DiskLoss, VmStatus};
 use holm_model::{NodeId, VmId, VolumeId, invariant};
-use holm_sched::rebalance::{Bounds, rebalance};
+use holm_sched::rebalance::{Bounds, Scope, rebalance};
 use holm_sched::what_if::Voters;
 use holm_sched::{Policy, explain, what_if};
 use holm_wording::Worded;
@@ -80,6 +80,6 @@ fn predictions_leave_the_vm_with_its_volume() {
     cluster.run(vm);
     let lost = what_if(&cluster.state, &[NodeId(2)], &[], &Voters::All);
     assert_eq!((lost.moves.len(), lost.stuck[0].vm), (0, vm));
-    let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default());
-    assert_eq!(plan.fixed[0].why, "its volume `v1` is stored on node `n2`");
+    let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), Scope::Failover);
+    assert_eq!((plan.moves.len(), plan.fixed[0].vm), (0, vm));
 }

@@ -33,6 +33,7 @@ fn on_as(cluster: &mut Cluster, node: u64, scheduling: Scheduling, availability:
         vm.policies.disk_loss = DiskLoss::Recreate;
     });
     assert_eq!(cluster.placed_on(vm), Some(node));
+    cluster.run(vm);
     // The VM was put on its node by hand; from now on it may go anywhere.
     let record = cluster.state.vms.get_mut(&vm).expect("it exists");
     (record.spec.node, record.spec.availability) = (None, availability);
@@ -155,7 +156,6 @@ fn a_drain_moves_failover_vms_stops_or_keeps_pinned_ones_and_leaves_stopped_ones
     let web = on_as(&mut cluster, 1, Scheduling::default(), Availability::Failover);
     let db = on(&mut cluster, 1, Scheduling::default());
     let off = on(&mut cluster, 1, Scheduling::default());
-    [web, db, off].into_iter().for_each(|vm| cluster.run(vm));
     let record = cluster.state.vms.get_mut(&off).expect("it exists");
     record.power.want = WantPower::Off;
     record.observed.iter_mut().for_each(|observed| observed.state = ObservedState::Stopped);
@@ -177,7 +177,7 @@ fn a_drain_moves_failover_vms_stops_or_keeps_pinned_ones_and_leaves_stopped_ones
         answer.hindrances,
         ["node `n1` is down, so its VMs cannot be moved or stopped until it is up"]
     );
-    assert!(!answer.moves[0].by_itself);
+    assert_eq!((answer.stuck[0].vm, answer.stuck[0].by_itself), (web, false));
 }
 
 #[test]

@@ -18,21 +18,26 @@ pub async fn run(cx: &Context, typed: &rebalance::Rebalance) -> Result<(), Error
     if !typed.apply {
         return cx.output.one(&plan(cx, typed).await?);
     }
-    let whole_plan = typed.migrate && plan(cx, typed).await?.supports_whole_plan;
-    if typed.migrate && !typed.no_wait {
+    let whole_plan = plan(cx, typed).await?.supports_whole_plan;
+    if !whole_plan && !typed.migrate {
+        let detail =
+            "this cluster may move VMs without their disks, because it has an earlier release or version";
+        let hint = "upgrade the cluster first, or run `holm cluster rebalance --apply --migrate`";
+        return Err(Error::Failed { detail: detail.into(), hint: Some(hint.into()) });
+    }
+    if !typed.no_wait {
         return migrate(cx, typed, whole_plan).await;
     }
     let begun = start(cx, typed, typed.max_moves, whole_plan).await?;
     cx.output.one(&begun)?;
-    warn(continuation(typed, &begun).as_slice());
+    warn(continuation(&begun).as_slice());
     check_none_refused(&begun)
 }
 
 /// The threshold applies to a whole plan, so its remaining moves may not reach it by themselves.
-fn continuation(typed: &rebalance::Rebalance, begun: &Rebalance) -> Option<String> {
+fn continuation(begun: &Rebalance) -> Option<String> {
     let left = begun.planned.saturating_sub(begun.moves.len() as u64);
-    // Without --migrate, a lower threshold would discard disks that this plan has spared.
-    (typed.migrate && left > 0 && !begun.moves.is_empty()).then(|| {
+    (left > 0 && !begun.moves.is_empty()).then(|| {
         format!(
             "the rest of this plan may gain less than --min-gain. To complete it, run `holm cluster rebalance \
              --apply --migrate --max-moves {left} --min-gain 0.01`"

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use holm_api::operation::WaitStatus;
 use holm_api::vm::Power;
-use holm_api::wait::{left_in_words, step};
+use holm_api::wait::{MUST_STAY_ON, left_in_words, step};
 use holm_api::{
-    Availability, Code, DrainAction, DrainNode, DrainPinned, DrainProgress, DrainQuery, Node, Vm, VmListQuery,
+    Availability, Code, DrainNode, DrainPinned, DrainProgress, DrainQuery, Node, Vm, VmListQuery,
 };
 use hyper::Method;
 use serde::Deserialize;
@@ -21,17 +21,14 @@ use crate::commands::Context;
 use crate::commands::vm::seconds;
 use crate::commands::wait::Wait;
 use crate::error::Error;
-use crate::output::record::drain::{drain_warning, snapshot_losses};
 use crate::output::record::migrating_drain::{restarted_guests, staying_volumes};
 use crate::output::record::name_among_all;
-use crate::output::{Output, Record, text, warn};
+use crate::output::{text, warn};
 use crate::progress::Progress;
 use crate::work::Work;
 
-/// Longest wait; run the command again to wait for a drain that takes longer.
-pub const LIMIT: Duration = Duration::from_secs(3600);
-/// The longest wait for a drain that migrates, which may have to copy large disks over a slow link.
-const MIGRATION_LIMIT: Duration = Duration::from_secs(24 * 3600);
+/// The longest wait for a drain, which may have to copy large disks over a slow link.
+pub const LIMIT: Duration = Duration::from_secs(24 * 3600);
 /// The wait ends with an error when no VM has moved for this long because none fits elsewhere or the node is down.
 const STUCK: Duration = Duration::from_secs(10);
 
@@ -68,19 +65,22 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
     let (begun, ticket) = send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     if typed.dry_run {
         cx.output.one(&begun)?;
-        warn(drain_warning(None).filter(|_| begun.switch_off.is_none()).as_slice());
         return migrating_drain::check_plan(&begun);
     }
-    warn(&snapshot_losses(&begun));
     match typed.wait.up_to(LIMIT) {
         None => {
             warn(staying_volumes(&begun).as_slice());
             warn(restarted_guests(&begun).as_slice());
-            warn(drain_warning(begun.switch_off.as_ref()).as_slice());
-            cx.output.done(&begun, &format!("drain of {} accepted: {}", begun.node, left_in_words(&begun)))
+            let sentence = format!("drain of {} accepted: {}", begun.node, left_in_words(&begun));
+            cx.output.done(&begun, &format!("{sentence}\n{}", check_first(&begun.node)))
         }
         Some(limit) => wait(cx, begun, ticket, limit).await,
     }
+}
+
+/// The next step after a command that has not waited for its drain.
+pub fn check_first(node: &str) -> String {
+    format!("Leave the node on until `holm node drain {node}` succeeds")
 }
 
 pub fn pinned(typed: Pinned) -> DrainPinned {
@@ -159,29 +159,28 @@ pub async fn wait(cx: &Context, begun: DrainProgress, ticket: Ticket, limit: Dur
         Wait::new(cx, ticket, Work::Drain(&begun), &format!("the drain of {node} has not finished"), &look)
             .stop_at(step::NODE_DOWN, STUCK)
             .stop_at(step::BLOCKED, if migrates { Duration::ZERO } else { STUCK })
-            .limit(if migrates { MIGRATION_LIMIT } else { limit });
+            .limit(limit);
     let (board, mut migrations) = (Progress::new(), migrating_drain::Display::default());
     let show = async |_: &WaitStatus, record: &Value| {
         let Ok(now) = DrainProgress::deserialize(record) else { return };
-        match &now.migration {
-            Some(options) => migrations.show(cx, &board, &now, options).await,
-            None => board.lines(&now.detail(Output::new(cx.output.format).now)),
-        }
+        migrations.show(cx, &board, &now).await;
     };
     let status = wait.follow_showing(show).await?;
     drop(board);
     let last: DrainProgress = wait.record().ok_or_else(|| cancelled(node))?;
     match (status.step(), status.code()) {
         (step::NODE_DOWN, _) => Err(node_down(&last)),
-        (step::BLOCKED, _) if last.migration.is_some() => Err(migrating_drain::blocked(&last)),
-        (step::BLOCKED, _) => Err(no_capacity(&last)),
-        // A drain that has restarted a guest is complete, and `finish` reports that failure with its record.
-        (_, code)
-            if code == "succeeded" || (code == "guest_restarted" && restarted_guests(&last).is_some()) =>
-        {
+        (step::BLOCKED, _) => Err(migrating_drain::blocked(&last)),
+        // These drains are complete, and `finish` reports their failures with the record.
+        (_, code @ ("succeeded" | "guest_restarted" | MUST_STAY_ON)) => {
             warn(staying_volumes(&last).as_slice());
-            warn(drain_warning(last.switch_off.as_ref()).as_slice());
-            migrating_drain::finish(cx, &last, &drained(&last, start.elapsed()))
+            let reported = (code == "guest_restarted").then(|| status.message().to_owned());
+            migrating_drain::finish(
+                cx,
+                &last,
+                &drained(&last, start.elapsed()),
+                restarted_guests(&last).or(reported),
+            )
         }
         _ => Err(Error::failed(format!("the drain of {node} did not succeed: {}", status.message()))),
     }
@@ -203,30 +202,12 @@ fn drained(last: &DrainProgress, took: Duration) -> String {
     };
     let stays = if last.maintenance { "stays in maintenance" } else { "stays cordoned" };
     let (node, took) = (&last.node, text::short(took));
-    let advice = last.switch_off.as_ref().map(|advice| format!("\n{}", advice.summary)).unwrap_or_default();
-    format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}{advice}")
+    format!("node {node} is drained after {took}. {kept}. It {stays} until {opens}")
 }
 
 pub fn cancelled(node: &str) -> Error {
     let hint = Some(format!("run `holm node show {node}` and `holm events` for details"));
     Error::Failed { detail: format!("another request cancelled the drain of {node}"), hint }
-}
-
-fn no_capacity(last: &DrainProgress) -> Error {
-    let stuck = last.left.iter().filter(|left| left.next == DrainAction::Stuck);
-    let mut detail = format!("node {} is not empty: {}", last.node, left_in_words(last));
-    for left in stuck {
-        detail += &format!("\n  {} does not fit on any other node and keeps running", left.name);
-        for host in &left.refusals {
-            detail += &format!("\n    {}: {}: {}", host.node, host.by, host.message);
-        }
-    }
-    let hint = format!(
-        "the drain continues when another node has capacity. Free some capacity, and then run `holm node \
-         drain {0}` to wait again. To cancel the drain, run `holm node drain {0} --cancel`",
-        last.node
-    );
-    Error::Failed { detail, hint: Some(hint) }
 }
 
 fn node_down(last: &DrainProgress) -> Error {

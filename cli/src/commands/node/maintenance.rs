@@ -11,9 +11,8 @@ use crate::client::path;
 use crate::commands::vm::seconds;
 use crate::commands::{Context, operation};
 use crate::error::Error;
-use crate::output::record::drain::{drain_warning, snapshot_losses};
 use crate::output::record::operation::accepted;
-use crate::output::{text, warn};
+use crate::output::text;
 
 pub async fn run(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
     let how = typed.how;
@@ -55,13 +54,12 @@ async fn begin(cx: &Context, typed: &Maintenance) -> Result<(), Error> {
     };
     let (node, ticket) = drain::send_with_pinned_choice(cx, &typed.node, typed.how, send).await?;
     let Some(limit) = typed.wait.up_to(LIMIT) else {
-        warn(drain_warning(node.switch_off.as_ref()).as_slice());
-        return cx.output.done(&node, &format!("node {} is in maintenance, and is being drained", node.name));
+        let sentence = format!("node {} is in maintenance, and is being drained", node.name);
+        return cx.output.done(&node, &format!("{sentence}\n{}", drain::check_first(&node.name)));
     };
     let target = path::of("nodes", &node.id.to_string(), "/drain")?;
     let progress =
         cx.client.find::<DrainProgress>(&target).await?.ok_or_else(|| drain::cancelled(&node.name))?;
-    warn(&snapshot_losses(&progress));
     drain::wait(cx, progress, ticket, limit).await
 }
 

@@ -2,15 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_api::{DrainAction, DrainProgress, MigratingDrain, RemainingVm};
+use holm_api::{DrainAction, DrainProgress, RemainingVm};
 use uuid::Uuid;
 
 use crate::args::Format;
 use crate::commands::{Context, operation};
 use crate::error::Error;
+use crate::output::record::drain::switch_off_warning;
 use crate::output::record::migrating_drain::{detail, hindrances, next, restarted_guests, staying_volumes};
 use crate::output::record::operation::progress;
-use crate::output::{Output, note, text};
+use crate::output::{Output, note, text, warn};
 use crate::progress::Progress;
 
 /// Shows a table on a terminal, and one line for each migration elsewhere.
@@ -20,25 +21,23 @@ pub struct Display {
 }
 
 impl Display {
-    pub async fn show(
-        &mut self,
-        cx: &Context,
-        board: &Progress,
-        drain: &DrainProgress,
-        options: &MigratingDrain,
-    ) {
+    pub async fn show(&mut self, cx: &Context, board: &Progress, drain: &DrainProgress) {
         let mut copying = BTreeMap::new();
         for vm in drain.left.iter().filter(|vm| vm.to.is_some()) {
-            let Some(id) = vm.migration.as_ref().and_then(|migration| migration.operation) else { continue };
+            let Some((id, details)) = vm.migration.as_ref().and_then(|it| Some((it.operation?, it))) else {
+                continue;
+            };
             if board.is_shown() {
                 // The table is useful without the progress, and the next read of the drain reports a lost connection.
                 let read = operation::read(cx, &id.to_string(), None).await;
                 copying.extend(read.ok().map(|operation| (id, progress(&operation))));
             } else if cx.output.format == Format::Table && self.announced.insert(id) {
-                note(&format!("{}: {}", vm.name, next(vm)));
+                let downtime =
+                    details.downtime.as_ref().map(|it| format!(". Downtime: {it}")).unwrap_or_default();
+                note(&format!("{}: {}{downtime}", vm.name, next(vm)));
             }
         }
-        board.lines(&detail(drain, options, &copying, Output::new(cx.output.format).now));
+        board.lines(&detail(drain, &copying, Output::new(cx.output.format).now));
     }
 }
 
@@ -59,25 +58,46 @@ pub fn outcome(drain: &DrainProgress) -> String {
     }
 }
 
-/// Prints the result of a finished drain, which `sentence` describes. It is an error if a guest was restarted.
-pub fn finish(cx: &Context, drain: &DrainProgress, sentence: &str) -> Result<(), Error> {
-    let Some(restarted) = restarted_guests(drain) else { return cx.output.done(drain, sentence) };
+/// Prints the result of a finished drain, which `sentence` describes. It is an error if the node must stay on, or if a guest was
+/// restarted.
+pub fn finish(
+    cx: &Context,
+    drain: &DrainProgress,
+    sentence: &str,
+    restarted: Option<String>,
+) -> Result<(), Error> {
+    let advice = drain.switch_off.as_ref();
+    let must_stay_on = switch_off_warning(advice);
+    let hint = match (&restarted, &must_stay_on) {
+        (Some(_), _) => "check these guests. `holm operation list` shows their migrations".to_owned(),
+        (None, Some(_)) => {
+            format!("the drain stays in effect. To check again, run `holm node show {}`", drain.node)
+        }
+        (None, None) => {
+            let unknown =
+                "this release of holmd cannot tell whether the node may go off. Run `holm check` first";
+            warn(advice.is_none().then(|| unknown.to_owned()).as_slice());
+            let advice = advice.map(|advice| format!("\n{}", advice.summary)).unwrap_or_default();
+            return cx.output.done(drain, &format!("{sentence}{advice}"));
+        }
+    };
     // A script needs the record too.
     if cx.output.format != Format::Table {
         cx.output.one(drain)?;
     }
-    let hint = Some("check these guests. `holm operation list` shows their migrations".to_owned());
-    Err(Error::Failed { detail: format!("{restarted}\n  {sentence}"), hint })
+    let parts = Vec::from_iter(restarted.into_iter().chain(must_stay_on).chain([sentence.to_owned()]));
+    Err(Error::Failed { detail: parts.join("\n  "), hint: Some(hint) })
 }
 
-/// Fails the dry run of a migrating drain that could not finish.
+/// Fails the dry run of a drain that would fail.
 pub fn check_plan(plan: &DrainProgress) -> Result<(), Error> {
     let stuck = plan.left.iter().filter(|vm| vm.next == DrainAction::Stuck).count();
-    match plan.migration.is_some() && stuck > 0 {
-        true => {
+    match plan.switch_off.as_ref().filter(|advice| !advice.safe) {
+        _ if stuck > 0 => {
             Err(Error::failed(format!("{} would block the drain of {}", text::count(stuck, "VM"), plan.node)))
         }
-        false => Ok(()),
+        Some(advice) => Err(Error::failed(advice.summary.clone())),
+        None => Ok(()),
     }
 }
 
@@ -88,8 +108,8 @@ pub fn blocked(drain: &DrainProgress) -> Error {
     let notes = hindrances(drain).into_iter().chain(staying_volumes(drain)).chain(restarted_guests(drain));
     let detail = notes.fold(first, |text, note| format!("{text}\n  {}", note.replace('\n', "\n  ")));
     let hint = format!(
-        "the node stays cordoned, and the drain continues when an obstacle is gone. To cancel it, run `holm node \
-         drain {} --cancel`",
+        "the node stays cordoned, and the drain continues when an obstacle is gone. To cancel the drain, run `holm \
+         node drain {} --cancel`",
         drain.node
     );
     Error::Failed { detail, hint: Some(hint) }

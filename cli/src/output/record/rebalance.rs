@@ -21,7 +21,7 @@ impl Record for Rebalance {
         let planned = text::count(self.planned as usize, "move");
         let moves = match (self.planned, self.applied) {
             (0, _) => "no move would improve the balance enough".to_owned(),
-            (_, false) => format!("{planned}, not started (add --apply to start them, a few at a time)"),
+            (_, false) => format!("{planned}, not started (add --apply to start them)"),
             (all, true) if self.moves.len() as u64 == all => format!("{planned} started"),
             (_, true) if self.moves.is_empty() && self.under_way == 0 => format!(
                 "{planned}, not started, because waiting VMs need the free capacity first (see `holm vm \
@@ -42,9 +42,10 @@ impl Record for Rebalance {
             field("Revision", self.revision),
         ]);
         if !self.moves.is_empty() {
-            let mut moves = Table::new(&["VM", "FROM", "TO", "GAIN"]);
+            let mut moves = Table::new(&["VM", "FROM", "TO", "GAIN", "DOWNTIME"]);
             for moved in &self.moves {
-                moves.row(vec![moved.vm.clone(), moved.from.clone(), moved.to.clone(), points(moved.gain)]);
+                let (gain, downtime) = (points(moved.gain), moved.downtime.clone().unwrap_or_default());
+                moves.row(vec![moved.vm.clone(), moved.from.clone(), moved.to.clone(), gain, downtime]);
             }
             text += &format!("\n{}", moves.render());
         }

@@ -4,11 +4,12 @@ use holm_api::{BeginMaintenance, Code, DrainNode};
 use holm_model::access::AccessRole;
 use holm_model::command::{DrainRequest, SetNodeDrain, SetNodeMaintenance, WorkflowChange};
 use holm_model::reply::Kind;
+use holm_model::switch_off::may_run;
 use holm_model::version::Feature;
 use holm_model::vm::{Availability, Vm};
 use holm_model::{Command, State as Model, limits, node};
 use holm_node_base::app::App;
-use holm_sched::drain_outlook::may_run;
+use holm_sched::migrating_drain::{always_leaves, keeps_data};
 
 use super::find;
 use crate::placement::dry_run::state_after;
@@ -18,6 +19,7 @@ use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, vm_name
 
 /// Number of VMs that a refusal names; more would hide the rest of the sentence.
 const NAMES_MAX: usize = 8;
+const FIRST_RELEASE_THAT_KEEPS_DISKS: &str = "0.8.0";
 
 /// Begins a drain, or changes the given fields of the current one.
 pub async fn begin(app: &App, intent: &Intent, name: &str, body: &DrainNode) -> Result<Accepted> {
@@ -123,6 +125,8 @@ fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRe
     let migration = migration(node, body)?;
     if migration.is_some() {
         check_version(state)?;
+    } else {
+        check_leaders_keep_disks(state, node)?;
     }
     // The choice for pinned VMs means something else in a drain that migrates, so it is not carried over to the other kind.
     let same_kind = node.drain.filter(|drain| drain.migration.is_some() == migration.is_some());
@@ -143,7 +147,25 @@ fn request(state: &Model, node: &node::Node, body: &DrainNode) -> Result<DrainRe
     Ok(DrainRequest { stop_timeout_s, pinned, migration })
 }
 
-/// The options for migrations, if the drain migrates.
+/// Any member can become the leader, and one of an earlier release would move failover VMs without their disks.
+fn check_leaders_keep_disks(state: &Model, node: &node::Node) -> Result<()> {
+    let is_earlier = |member: &&node::Node| {
+        let release = member.report.as_ref().map(|report| node::version_number(&report.version));
+        release < Some(node::version_number(FIRST_RELEASE_THAT_KEEPS_DISKS))
+    };
+    let earlier = state.nodes.values().find(is_earlier).filter(|_| !state.supports(Feature::KeptDisks));
+    let at_risk = state.vms_on(node.id).find(|vm| always_leaves(vm) && !keeps_data(state, vm));
+    let Some((earlier, vm)) = earlier.zip(at_risk) else { return Ok(()) };
+    let detail = format!(
+        "node `{}` runs a release before {FIRST_RELEASE_THAT_KEEPS_DISKS}, whose drain could move VM `{}` without its disks",
+        earlier.name,
+        vm_name(state, vm.id)
+    );
+    let hint = format!("upgrade all nodes first, or run `holm node drain {} --migrate`", node.name);
+    Err(Failure::new(Code::WrongState, detail).hint(hint))
+}
+
+/// The options for migrations, if the drain migrates all VMs.
 fn migration(node: &node::Node, body: &DrainNode) -> Result<Option<node::DrainMigration>> {
     let present = node.drain.and_then(|drain| drain.migration);
     if !body.migrate.unwrap_or(present.is_some()) {

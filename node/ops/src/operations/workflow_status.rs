@@ -56,6 +56,12 @@ pub fn status(
         Ending::Failed(reason) if matches!(task, Task::Move { .. }) => {
             ("failed", format!("The VM stays in its cell: {}", reason.worded()))
         }
+        Ending::Failed(reason) if matches!(task, Task::Drain(_)) => {
+            return WaitStatus::failed(
+                holm_api::wait::MUST_STAY_ON,
+                format!("{done}, but you must leave it on: {}", reason.worded()),
+            );
+        }
         Ending::Failed(reason) => ("failed", format!("The work stopped: {}", reason.worded())),
         Ending::Incomplete => ("incomplete", shortfall(state, task, vms)),
         Ending::Recovered => ("recovered", "The cluster was recovered, and the result was lost".to_owned()),
@@ -133,6 +139,10 @@ fn outcomes(state: &State, task: Task, vms: &[MovedVm]) -> (String, String) {
 
 fn shortfall(state: &State, task: Task, vms: &[MovedVm]) -> String {
     let whole = match task {
+        Task::Drain(_) => Some(
+            "A VM has not started on its new node. `holm vm list --all-projects` shows it in ERROR"
+                .to_owned(),
+        ),
         Task::Shutdown => Some("Some guests have not confirmed that they are off".to_owned()),
         Task::Move { .. } => Some("The VM is in its new cell, but has failed there".to_owned()),
         Task::Rollout { number, .. } => Some(crate::rollouts::waiting::shortfall(state, number)),

@@ -1,21 +1,24 @@
-//! Plans moves for a better balance, and begins them. The scheduler plans, and apply checks each move again. A VM
-//! that leaves its node is placed on the planned node if it still fits there.
+//! Plans migrations for a better balance, and begins them. The scheduler plans, and apply checks each move again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::{PlannedMove, Rebalance, RebalanceQuery, RefusedMove, StartRebalance, UnmovableVms};
 use holm_model::access::AccessRole;
 use holm_model::command::{MoveVms, Relocation};
+use holm_model::guests::{longest_stop_timeout_s, stop_timeout_s};
+use holm_model::migration::is_live;
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MAX_PAUSE_MS_MAX, MigrationCause, MigrationRequest};
-use holm_model::reply::Outcome;
+use holm_model::reply::{Moved, Outcome};
 use holm_model::version::Feature;
 use holm_model::vm::StopMode;
-use holm_model::{Command, NodeId, Reason, State as Model, VmId};
+use holm_model::workflow::MoveStage;
+use holm_model::{Command, Reason, State as Model, VmId};
 use holm_node_base::app::App;
 use holm_sched::Policy;
-use holm_sched::rebalance::{Bounds, Method, Move, Plan, rebalance_by, under_way};
+use holm_sched::rebalance::{Bounds, Move, Plan, Scope, rebalance, under_way};
 use holm_wording::Worded;
 
+use super::downtime;
 use crate::admission::TRIES;
 use crate::vms::migrate::check_version;
 use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, attempt, node_name, run_blocking, vm_name};
@@ -35,14 +38,12 @@ pub enum Started {
 /// Plans moves without changing anything.
 pub async fn plan(app: &App, query: &RebalanceQuery) -> Result<(Snapshot, Rebalance)> {
     let bounds = bounds(query.max_moves, query.min_gain)?;
-    let method = method(query.migrate);
+    let scope = scope(query.migrate);
     let snapshot = Snapshot::take(&app.raft, query.consistency).await?;
-    if query.migrate {
-        check_version(snapshot.state())?;
-    }
+    check_version(snapshot.state())?;
     let published = snapshot.published();
     let rebalance =
-        run_blocking(move || shown(&published.state, &planned(&published.state, bounds, method))).await?;
+        run_blocking(move || shown(&published.state, &planned(&published.state, bounds, scope))).await?;
     Ok((snapshot, rebalance))
 }
 
@@ -51,31 +52,26 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let bounds = bounds(body.max_moves, body.min_gain)?;
-    let (method, migration) = (method(body.migrate), migration(body)?);
-    let whole_plan = body.whole_plan;
+    let (scope, migration) = (scope(body.migrate), migration(body)?);
     let mut tries = TRIES;
     loop {
         let snapshot = Snapshot::take(&app.raft, holm_api::Consistency::Linearizable).await?;
-        if body.migrate {
-            check_version(snapshot.state())?;
-        }
-        if whole_plan && !supports_whole_plan(snapshot.state(), method) {
+        check_version(snapshot.state())?;
+        let has_workflows = snapshot.state().supports(Feature::Workflows);
+        if body.whole_plan && !has_workflows {
             return Err(Failure::invalid(
                 "whole_plan",
-                "needs `migrate` and cluster version 8 (see `holm cluster upgrade`)",
+                "needs cluster version 8 (see `holm cluster upgrade`)",
             ));
         }
+        let whole_plan = has_workflows && (body.whole_plan || !body.migrate);
         if let Some(done) = intent.answered(snapshot.state())? {
-            return begun(
-                Accepted { done, duplicate: true, published: snapshot.published() },
-                bounds,
-                method,
-            )
-            .await;
+            return begun(Accepted { done, duplicate: true, published: snapshot.published() }, bounds, scope)
+                .await;
         }
         let published = snapshot.published();
         let (command, shown) = run_blocking(move || {
-            let plan = planned(&published.state, bounds, method);
+            let plan = planned(&published.state, bounds, scope);
             (command(&published.state, &plan, migration, whole_plan), shown(&published.state, &plan))
         })
         .await?;
@@ -85,7 +81,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
         };
         tries -= 1;
         match attempt(&app.raft, intent, Basis::Local, &|_| Ok(command.clone())).await? {
-            Ok(accepted) => return begun(accepted, bounds, method).await,
+            Ok(accepted) => return begun(accepted, bounds, scope).await,
             // Another write took room meanwhile: plan again.
             Err(Reason::Unadmitted { .. }) if tries > 0 => {}
             Err(reason) => return Err(reason.into()),
@@ -94,7 +90,7 @@ pub async fn start(app: &App, intent: &Intent, body: &StartRebalance) -> Result<
 }
 
 /// Describes the moves that this call began, or an earlier one with the same key.
-async fn begun(accepted: Accepted, bounds: Bounds, method: Method) -> Result<Started> {
+async fn begun(accepted: Accepted, bounds: Bounds, scope: Scope) -> Result<Started> {
     let (begun, of, refused) = match accepted.done.outcome.clone() {
         Outcome::Moved { begun, planned, refused } => (begun, planned, refused),
         // Answers of older versions have only the refused moves.
@@ -104,21 +100,29 @@ async fn begun(accepted: Accepted, bounds: Bounds, method: Method) -> Result<Sta
     let (published, revision) = (accepted.published.clone(), accepted.done.revision);
     let now = run_blocking(move || {
         let state = &published.state;
+        let workflow = state.workflows.all().find(|it| it.began == revision);
         let moves = begun.iter().map(|moved| {
             let operation =
                 state.operations.values().find(|of| of.began == revision && of.vm() == Some(moved.vm));
-            let shown = shown_move(state, moved.vm, moved.from, moved.to, moved.gain);
-            PlannedMove { operation: operation.map(|operation| operation.id.0), ..shown }
+            let later = workflow.into_iter().flat_map(|it| &it.vms).find_map(|it| match it.stage {
+                MoveStage::Planned { options, .. } if it.vm == moved.vm => Some(options),
+                _ => None,
+            });
+            let request = operation.and_then(|it| Some(it.migration()?.request)).or(later);
+            PlannedMove {
+                operation: operation.map(|operation| operation.id.0),
+                ..shown_move(state, moved, request)
+            }
         });
         let refused = refused
             .iter()
             .map(|(vm, reason)| RefusedMove { vm: vm_name(state, *vm), detail: reason.worded() });
-        let now = shown(state, &planned(state, bounds, method));
+        let now = shown(state, &planned(state, bounds, scope));
         // Some of these moves may still be under way too; the balance counts their VMs on the new node.
         let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();
         let under_way = moving(state).filter(|vm| !these.contains(vm)).count() as u64;
         let (moves, refused) = (moves.collect(), refused.collect());
-        let operation = state.workflows.all().find(|it| it.began == revision).map(|it| it.id.0);
+        let operation = workflow.map(|it| it.id.0);
         Rebalance { moves, planned: of.into(), under_way, applied: true, refused, operation, ..now }
     });
     let rebalance = Rebalance { revision: accepted.done.revision.0, ..now.await? };
@@ -144,15 +148,12 @@ fn bounds(max_moves: Option<u32>, min_gain: Option<f64>) -> Result<Bounds> {
     Ok(Bounds { max_moves: max_moves as usize, min_gain: (min_gain * 1e4).round() as u64 })
 }
 
-fn method(migrate: bool) -> Method {
-    if migrate { Method::Migrate } else { Method::Recreate }
+fn scope(migrate: bool) -> Scope {
+    if migrate { Scope::All } else { Scope::Failover }
 }
 
-/// The options of the migrations, if the moves are migrations.
-fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
-    if !body.migrate && body.max_pause_ms.is_some() {
-        return Err(Failure::invalid("max_pause_ms", "can be used only with `migrate`"));
-    }
+/// The options of the migrations.
+fn migration(body: &StartRebalance) -> Result<MigrationRequest> {
     let max_pause_ms = body.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS);
     if !(1..=MAX_PAUSE_MS_MAX).contains(&max_pause_ms) {
         let [most, given] =
@@ -160,19 +161,11 @@ fn migration(body: &StartRebalance) -> Result<Option<MigrationRequest>> {
         let detail = format!("must be between 1 millisecond and {most}, not {given}");
         return Err(Failure::invalid("max_pause_ms", detail));
     }
-    Ok(body.migrate.then(|| MigrationRequest {
-        max_pause_ms,
-        cause: MigrationCause::Rebalance,
-        ..Default::default()
-    }))
+    Ok(MigrationRequest { max_pause_ms, cause: MigrationCause::Rebalance, ..Default::default() })
 }
 
-fn supports_whole_plan(state: &Model, method: Method) -> bool {
-    method == Method::Migrate && state.supports(Feature::Workflows)
-}
-
-fn planned(state: &Model, bounds: Bounds, method: Method) -> Plan {
-    rebalance_by(state, &Policy::of(&state.scheduler), bounds, method)
+fn planned(state: &Model, bounds: Bounds, scope: Scope) -> Plan {
+    rebalance(state, &Policy::of(&state.scheduler), bounds, scope)
 }
 
 /// The VMs of earlier moves that have not arrived.
@@ -183,46 +176,53 @@ fn moving(state: &Model) -> impl Iterator<Item = VmId> {
 }
 
 /// The command for the moves that may begin now; none if there are none.
-fn command(
-    state: &Model,
-    plan: &Plan,
-    migration: Option<MigrationRequest>,
-    whole_plan: bool,
-) -> Option<Command> {
+fn command(state: &Model, plan: &Plan, migration: MigrationRequest, whole_plan: bool) -> Option<Command> {
     let due = holm_sched::rebalance::due(state, &Policy::of(&state.scheduler), plan);
     let one = |moved: &Move| {
         let epoch = state.vms.get(&moved.vm)?.claim.as_ref()?.epoch;
-        Some(Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain })
+        Some(Relocation { vm: moved.vm, epoch, to: moved.to, gain: moved.gain, cold: moved.cold })
     };
     let later = plan.moves.iter().filter(|it| whole_plan && !due.contains(it)).filter_map(one).collect();
     let moves: Vec<Relocation> = due.into_iter().filter_map(one).collect();
     let moved = plan.moves.iter().filter_map(|moved| state.vms.get(&moved.vm));
-    let stop = StopMode::Graceful { timeout_s: holm_model::guests::longest_stop_timeout_s(state, moved) };
+    let stop = StopMode::Graceful { timeout_s: longest_stop_timeout_s(state, moved) };
     let planned = u32::try_from(plan.moves.len()).ok();
     (!moves.is_empty()).then_some(Command::MoveVms(MoveVms {
         moves,
         stop,
         planned,
         admitted: Some(state.revision),
-        migration,
+        migration: Some(migration),
         later,
     }))
 }
 
-fn shown_move(state: &Model, vm: VmId, from: NodeId, to: NodeId, gain: u64) -> PlannedMove {
+fn shown_move(state: &Model, moved: &Moved, request: Option<MigrationRequest>) -> PlannedMove {
+    let downtime =
+        state.vms.get(&moved.vm).zip(request).map(|(vm, request)| match is_live(vm, request.cold) {
+            true => downtime::live(request.max_pause_ms),
+            false => downtime::cold(state, vm, stop_timeout_s(state, vm)),
+        });
     PlannedMove {
-        vm: vm_name(state, vm),
-        vm_id: vm.0,
-        from: node_name(state, from),
-        to: node_name(state, to),
-        gain: gain as f64 / 1e4,
+        vm: vm_name(state, moved.vm),
+        vm_id: moved.vm.0,
+        from: node_name(state, moved.from),
+        to: node_name(state, moved.to),
+        gain: moved.gain as f64 / 1e4,
+        downtime,
         operation: None,
     }
 }
 
 fn shown(state: &Model, plan: &Plan) -> Rebalance {
     let percent = |millionths: i64| millionths as f64 / 1e4;
-    let moves = plan.moves.iter().map(|of| shown_move(state, of.vm, of.from, of.to, of.gain));
+    let moves = plan.moves.iter().map(|&Move { vm, from, to, gain, cold, .. }| {
+        shown_move(
+            state,
+            &Moved { vm, from, to, gain },
+            Some(MigrationRequest { cold, ..Default::default() }),
+        )
+    });
     let mut staying: BTreeMap<&str, UnmovableVms> = BTreeMap::new();
     for fixed in &plan.fixed {
         let of = staying.entry(&fixed.why).or_insert_with(|| UnmovableVms {
@@ -244,7 +244,7 @@ fn shown(state: &Model, plan: &Plan) -> Rebalance {
         staying: staying.into_values().collect(),
         applied: false,
         refused: Vec::new(),
-        supports_whole_plan: supports_whole_plan(state, plan.method),
+        supports_whole_plan: state.supports(Feature::Workflows),
         operation: None,
         revision: state.revision.0,
     }

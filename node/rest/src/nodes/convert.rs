@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use holm_api as api;
 use holm_model::node::{Fence, Node};
+use holm_model::switch_off::may_run;
 use holm_model::vm::{Availability, Vm};
 use holm_model::{self as model, NodeId, ResourceClass, State};
 use holm_node_agent::load;
-use holm_node_ops::placement::convert::{host_reason, taint};
+use holm_node_ops::placement::convert::taint;
 use holm_node_ops::{node_name, timestamp, vm_name};
 use holm_raft::{Load, RaftStatus};
-use holm_sched::drain_outlook::{self, DrainAction, DrainOutlook, RemainingVm, may_run};
+use holm_sched::migrating_drain;
 use holm_wording::Worded;
 
 use super::maintenance;
@@ -192,58 +193,9 @@ pub fn node_drain(state: &State, node: &Node) -> Option<api::NodeDrain> {
         since: timestamp(request.since),
         stop_timeout_s: request.stop_timeout_s,
         pinned: request.pinned,
-        done: drain_outlook::is_done(state, node, request),
+        done: migrating_drain::is_done(state, node, request),
         left_failover: names(Availability::Failover),
         left_pinned: names(Availability::Pinned),
         migrate: request.migration.is_some(),
     })
-}
-
-pub fn left_vm<'a>(state: &State, outlook: &DrainOutlook<'a>, left: &RemainingVm<'a>) -> api::RemainingVm {
-    let next = match left.next {
-        DrainAction::Leaving => api::DrainAction::Leaving,
-        DrainAction::Moves { .. } | DrainAction::AwaitsCopy { .. } => api::DrainAction::Moves,
-        DrainAction::Stuck => api::DrainAction::Stuck,
-        DrainAction::Stopping => api::DrainAction::Stopping,
-        DrainAction::Stops => api::DrainAction::Stops,
-        DrainAction::Kept => api::DrainAction::Kept,
-    };
-    let refusals = match left.next {
-        DrainAction::Stuck => {
-            outlook.reasons(left).refusals.iter().map(|reason| host_reason(state, reason)).collect()
-        }
-        DrainAction::AwaitsCopy { to } => {
-            let refusals = outlook.reasons(left).refusals;
-            refusals
-                .iter()
-                .filter(|reason| reason.node == to)
-                .map(|reason| host_reason(state, reason))
-                .collect()
-        }
-        _ => Vec::new(),
-    };
-    let to = match left.next {
-        DrainAction::Moves { to } | DrainAction::AwaitsCopy { to } => Some(node_name(state, to)),
-        _ => None,
-    };
-    let availability = left.vm.spec.availability;
-    let lost_snapshots = match left.next {
-        _ if state.migration_of(left.vm).is_some() || left.vm.mirror.is_some() => Vec::new(),
-        DrainAction::Leaving | DrainAction::Moves { .. } | DrainAction::Stuck => {
-            holm_node_ops::snapshots::names(state, left.vm)
-        }
-        DrainAction::AwaitsCopy { .. } | DrainAction::Stopping | DrainAction::Stops | DrainAction::Kept => {
-            Vec::new()
-        }
-    };
-    api::RemainingVm {
-        name: vm_name(state, left.vm.id),
-        id: left.vm.id.0,
-        availability,
-        next,
-        to,
-        refusals,
-        lost_snapshots,
-        migration: None,
-    }
 }

@@ -1,7 +1,6 @@
 //! `/v1/nodes/{node}/drain` and `/maintenance`. The progress of a drain is computed by the code of the drain
 //! controller, so it shows what will really happen.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -19,8 +18,6 @@ use holm_node_base::app::Shared;
 use holm_node_ops::nodes::find;
 use holm_node_ops::{self as ops, Failure, Result, Snapshot, run_blocking};
 use holm_node_server::{Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
-use holm_sched::Policy;
-use holm_sched::drain_outlook::DrainOutlook;
 
 use super::{convert, maintenance, migrating_drain};
 use crate::operations::begun_with;
@@ -39,8 +36,9 @@ pub fn routes() -> Vec<Route> {
 
 /// Drain a node.
 ///
-/// The node is cordoned, its failover VMs move to other nodes, and its pinned VMs are stopped or kept. With
-/// `migrate`, all its VMs migrate with their disks instead. If the node is already being drained, the given fields change,
+/// The node is cordoned, its running failover VMs migrate with their disks, and its pinned VMs are stopped or kept. With
+/// `migrate`, all its VMs migrate. The operation fails if the node must stay on afterwards, and the drain then stays in effect.
+/// If the node is already being drained, the given fields change,
 /// and migrations that failed or were cancelled are tried again. With `dry_run`, the response describes the result and the
 /// node is not changed.
 #[documented(post, path = "/v1/nodes/{node}/drain", tag = "nodes",
@@ -176,22 +174,11 @@ fn forecast(after: &Model, name: &str) -> Result<DrainProgress> {
 }
 
 fn progress(state: &Model, node: &node::Node, is_current: bool) -> Result<DrainProgress> {
-    let drain = convert::node_drain(state, node).ok_or_else(|| {
+    let (request, drain) = node.drain.zip(convert::node_drain(state, node)).ok_or_else(|| {
         Failure::new(Code::NotFound, format!("node `{}` is not being drained", node.name))
             .hint("to begin a drain, run `holm node drain NODE`")
     })?;
-    let (migration, left) = match node.drain.and_then(|drain| Some((drain, drain.migration?))) {
-        Some((drain, options)) => {
-            let (migration, left) = migrating_drain::progress(state, node, drain, options);
-            (Some(migration), left)
-        }
-        None => {
-            let policy = Policy::of(&state.scheduler);
-            let outlook = DrainOutlook::new(state, &policy, &BTreeSet::new());
-            let left = outlook.left.iter().filter(|left| left.node == node.id);
-            (None, left.map(|left| convert::left_vm(state, &outlook, left)).collect())
-        }
-    };
+    let (migration, left) = migrating_drain::progress(state, node, request);
     Ok(DrainProgress {
         node: node.name.clone(),
         node_id: node.id.0,

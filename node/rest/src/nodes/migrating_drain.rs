@@ -1,27 +1,27 @@
-//! The progress of a drain that migrates, as REST shows it. Its steps are mapped to the actions of every drain, which earlier
-//! clients know.
+//! The plan of a drain, as REST shows it.
 
 use std::collections::BTreeSet;
 
 use holm_api as api;
 use holm_model::State;
-use holm_model::node::{Drain, DrainMigration, Node};
+use holm_model::node::{Drain, Node};
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MigrationCause, Operation, OperationResult};
+use holm_model::switch_off::may_run;
+use holm_node_ops::placement::convert::host_reason;
+use holm_node_ops::placement::downtime;
 use holm_node_ops::{node_name, vm_name};
-use holm_sched::drain_outlook::may_run;
 use holm_sched::migrating_drain::{self, Departure, Status, Step};
 use holm_wording::Worded;
 
-/// The options and the state of the drain, and the VMs that remain.
+/// The options and the state of a drain that migrates all VMs, and the VMs that remain.
 pub fn progress(
     state: &State,
     node: &Node,
     drain: Drain,
-    options: DrainMigration,
-) -> (api::MigratingDrain, Vec<api::RemainingVm>) {
+) -> (Option<api::MigratingDrain>, Vec<api::RemainingVm>) {
     let plan = migrating_drain::plan(state, node, drain);
     let volumes = migrating_drain::unattached_volumes(state, node.id).into_iter();
-    let shown = api::MigratingDrain {
+    let shown = drain.migration.map(|options| api::MigratingDrain {
         allow_cold: options.allows_cold,
         fallback: options.has_fallback.then_some(drain.pinned),
         max_pause_ms: options.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS),
@@ -31,8 +31,14 @@ pub fn progress(
             state.drain_that_restarted_guest(operation) == Some(node.id)
         }),
         cold_migrated_vms: vms_of(state, |operation| has_restarted_cold(operation, node, drain)),
-    };
-    (shown, plan.iter().map(|departure| remaining(state, departure)).collect())
+    });
+    let refusals = migrating_drain::refusals(state, &plan);
+    let left = plan.iter().map(|departure| {
+        let refusals = refusals.get(&departure.vm.id).into_iter().flatten();
+        let refusals = refusals.map(|reason| host_reason(state, reason)).collect();
+        api::RemainingVm { refusals, ..remaining(state, drain, departure) }
+    });
+    (shown, left.collect())
 }
 
 fn has_restarted_cold(operation: &Operation, node: &Node, drain: Drain) -> bool {
@@ -55,9 +61,32 @@ fn vms_of(state: &State, is_selected: impl Fn(&Operation) -> bool) -> Vec<String
     names.collect::<BTreeSet<_>>().into_iter().collect()
 }
 
-fn remaining(state: &State, departure: &Departure<'_>) -> api::RemainingVm {
+fn downtime_of(state: &State, drain: Drain, Departure { vm, step }: &Departure<'_>) -> Option<String> {
+    let options = migrating_drain::options(drain);
+    let cold = || downtime::cold(state, vm, drain.stop_timeout_s);
+    let live = || {
+        let pause = downtime::live(options.max_pause_ms.unwrap_or(DEFAULT_MAX_PAUSE_MS));
+        if options.allows_cold { format!("{pause}. If that fails, {}", cold()) } else { pause }
+    };
+    Some(match step {
+        Step::Migrating { .. } if state.migration_of(vm)?.1.is_live => live(),
+        Step::Migrates { is_live: true, .. } => live(),
+        Step::Migrating { .. } | Step::Migrates { .. } | Step::Restarts { .. } => cold(),
+        Step::Waits | Step::AwaitsCopy(_) if vm.is_on() && vm.recovery.vacate.is_none() => live(),
+        Step::Stops(_) => "until the node is uncordoned".to_owned(),
+        Step::Waits | Step::AwaitsCopy(_) | Step::Stopping | Step::Stays(_) | Step::Blocked(_) => {
+            return None;
+        }
+    })
+}
+
+fn remaining(state: &State, drain: Drain, departure: &Departure<'_>) -> api::RemainingVm {
     let vm = departure.vm;
-    let mut details = api::RemainingMigration { running: may_run(vm), ..Default::default() };
+    let mut details = api::RemainingMigration {
+        running: may_run(vm),
+        downtime: downtime_of(state, drain, departure),
+        ..Default::default()
+    };
     let mut destination = None;
     let next = match &departure.step {
         Step::Migrating { operation } => {
@@ -71,6 +100,11 @@ fn remaining(state: &State, departure: &Departure<'_>) -> api::RemainingVm {
             (destination, details.live) = (Some(*to), Some(*is_live));
             api::DrainAction::Moves
         }
+        Step::Restarts { to } => {
+            destination = Some(*to);
+            api::DrainAction::Moves
+        }
+        Step::Waits if vm.recovery.vacate.is_some() => api::DrainAction::Leaving,
         Step::Waits => api::DrainAction::Moves,
         Step::AwaitsCopy(reason) => {
             details.reason = Some(reason.worded());

@@ -26,10 +26,8 @@ async fn plan(State(app): State<Shared>, Query(query): Query<RebalanceQuery>) ->
 
 /// Begin the moves of a new plan.
 ///
-/// Only a few moves begin at a time, and only if the destination has enough capacity now. Repeat the request for
-/// the remaining moves. Each VM is stopped, and then started on its new node. With `migrate`, it migrates instead, and
-/// one request queues all migrations whose destination has the capacity, but only one per server group. With `whole_plan`,
-/// the cluster makes the remaining migrations too, in the same operation.
+/// Each VM migrates with its disks. The request queues all migrations whose destination has the capacity, but only one per
+/// server group. The cluster makes the remaining ones in the same operation. With `migrate`, that needs `whole_plan`.
 #[documented(post, path = "/v1/rebalance", tag = "rebalance", params(WriteHeaders),
     request_body = StartRebalance,
     responses((status = 202, body = Rebalance), (status = 200, description = "No move can begin now", body = Rebalance)))]

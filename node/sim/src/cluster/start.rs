@@ -44,7 +44,8 @@ pub fn entries() -> Vec<Entry> {
     })];
     commands.extend((1..NODES).map(|node| Command::AddNode(add_node(node))));
     commands.extend([1, 2, 4].map(|vcpus| {
-        let size = Size { vcpus, memory_mib: 512 * u64::from(vcpus), disk_gib: 1 };
+        // This simulation has no migrations, so its drains can move only VMs without disks.
+        let size = Size { vcpus, memory_mib: 512 * u64::from(vcpus), disk_gib: 0 };
         let name = format!("of-{vcpus}");
         Command::CreateFlavor(CreateFlavor { id: flavor(vcpus), name, size, extra_specs: BTreeMap::new() })
     }));

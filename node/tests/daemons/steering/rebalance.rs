@@ -56,7 +56,6 @@ async fn a_plan_changes_nothing_and_applied_it_moves_what_can_move() {
     }
 }
 
-/// A VM that is off has no node until it is started: then it starts on the node to which it was moved.
 #[tokio::test(flavor = "multi_thread")]
 async fn vm_that_is_off_moves_and_starts_on_its_new_node() {
     let daemons = Daemon::three().await;
@@ -74,17 +73,11 @@ async fn vm_that_is_off_moves_and_starts_on_its_new_node() {
     let applied = n1.post("/v1/rebalance", json!({"max_moves": 1})).await.expect(202).json;
     let (name, to) = (&applied["moves"][0]["vm"], &applied["moves"][0]["to"]);
     let target = format!("/v1/vms/{}", name.as_str().unwrap_or_default());
-    let moved_to = n1
-        .until("it has left its node", async |n1| {
-            let vm = n1.get(&target).await.json;
-            (vm["node"] == Value::Null && vm["status"] == "SHUTOFF")
-                .then(|| vm["recovery"]["moved_to"].clone())
-        })
-        .await;
-    assert_eq!(&moved_to, to);
-    // The other two hosts are equally good, or better.
-    n1.post("/v1/vms", vm("in-the-way", json!({"node": to}))).await.expect(202);
-    n1.until_status("in-the-way", "ACTIVE").await;
+    n1.until("it has arrived", async |n1| {
+        let vm = n1.get(&target).await.json;
+        (&vm["node"] == to && vm["status"] == "SHUTOFF" && vm["migration"].is_null()).then_some(())
+    })
+    .await;
     n1.post(&format!("{target}/start"), json!({})).await.expect(202);
     n1.until_status(name.as_str().unwrap_or_default(), "ACTIVE").await;
     let vm = n1.get(&target).await.json;

@@ -42,7 +42,7 @@ function verdictOf(move: Move, prediction: WhatIf, vm: Vm | undefined): Verdict 
   if (prediction.drain.includes(move.from)) {
     if (!move.by_itself) return { outcome: 'stays', why: 'Stays until an administrator moves it.' };
     return move.to
-      ? restart(vm, move.to)
+      ? { outcome: 'moves', to: move.to, why: 'Moves with its disks, and keeps running if possible.' }
       : { outcome: 'stays', why: `Keeps running and blocks the drain. ${noNodeFits(move.refusals)}` };
   }
   if (prediction.lost_copies?.some((copy) => copy.vm_id === move.vm_id && copy.is_last)) {
@@ -84,15 +84,16 @@ function drainVerdict({ next, migration, refusals, to: destination }: LeftVm, vm
   if (next === 'stops' || next === 'stopping') return STAYS.stops;
   if (next === 'stuck')
     return { outcome: 'stays', why: `Blocks the drain: ${migration?.reason ?? noNodeFits(refusals)}` };
-  if (migration?.live) return { outcome: 'moves', to, why: 'Migrates with its disks while it keeps running.' };
-  if (migration?.live !== false) return restart(vm, to);
-  return {
-    outcome: 'moves',
-    to,
-    why: migration.running
-      ? 'Shuts down, migrates with its disks, and starts again.'
-      : 'Migrates with its disks, and stays off.',
-  };
+  // A cell of an earlier release describes only the moves of a drain that migrates all VMs.
+  if (!migration) return restart(vm, to);
+  const downtime = migration.downtime ? ` Downtime: ${migration.downtime}.` : '';
+  return { outcome: 'moves', to, why: `${howItMoves(migration)}${downtime}` };
+}
+
+function howItMoves({ live, running }: NonNullable<LeftVm['migration']>): string {
+  if (live) return 'Migrates with its disks while it keeps running.';
+  if (live !== false) return 'Moves with its disks.';
+  return running ? 'Shuts down, migrates with its disks, and starts again.' : 'Migrates with its disks, and stays off.';
 }
 
 export function drainFates(progress: DrainProgress, vms: Vm[]): Fate[] {

@@ -100,7 +100,7 @@ function Prediction({ prediction }: { prediction: WhatIf }): VNode {
       {drain.length > 0 && (
         <Callout
           tone="info"
-          text="This is a drain without migration. A drain can also migrate VMs with their disks while they run."
+          text="This drain moves only the failover VMs. A drain can also migrate the pinned VMs."
         >
           {may('POST /v1/nodes/{node}/drain') && (
             <p class="row">

@@ -110,15 +110,18 @@ impl Cx<'_> {
     }
 
     /// Cancels the migrations that a drain of the node began and that have not been handed over, unless the node still has a
-    /// drain that migrates.
+    /// drain that moves their VMs.
     fn cancel_migrations_of_ended_drain(&mut self, id: NodeId) {
-        if self.state.nodes.get(&id).and_then(|node| node.drain?.migration).is_some() {
+        let drain = self.state.nodes.get(&id).and_then(|node| node.drain);
+        if drain.is_some_and(|drain| drain.migration.is_some()) {
             return;
         }
+        let moves_failover_vms = drain.is_some() && self.supports(Feature::KeptDisks);
         let of_drain = self.state.migrations().into_iter().filter(|(operation, migration)| {
             migration.from == id
                 && migration.request.cause == MigrationCause::Drain
                 && !operation.is_committing
+                && (!moves_failover_vms || self.target_vm(operation).spec.availability.is_pinned())
         });
         for operation in of_drain.map(|(operation, _)| operation.clone()).collect::<Vec<_>>() {
             self.end_job(&operation, OperationResult::Cancelled { by: self.actor.name.clone() });

@@ -1,5 +1,5 @@
-//! Moves that an operator orders, for a better balance: the VM is stopped, its epoch released, and it is placed anew,
-//! on the node it was moved to if it still fits there. A move can also be a migration, which keeps the guest and its disks.
+//! Moves that an operator orders, for a better balance. A move is a migration, which keeps the disks. Releases up to 0.7.0 also
+//! ordered moves without one: the VM is stopped, its epoch is released, and it is placed on the planned node if it still fits there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,7 +75,7 @@ impl Cx<'_> {
     /// Queues the migration for one move. The reservation checks the node's capacity again, and limits the migrations at a time.
     fn move_by_migration(&mut self, c: &Relocation, options: MigrationRequest) -> Result<Moved, Reason> {
         let moved = self.check_planned_migration(c)?;
-        let request = MigrationRequest { node: Some(c.to), ..options };
+        let request = MigrationRequest { node: Some(c.to), cold: options.cold || c.cold, ..options };
         self.begin_migration(&BeginMigration { vm: c.vm, request, leadership: None, expected: None })?;
         Ok(moved)
     }
@@ -98,8 +98,8 @@ impl Cx<'_> {
     ) -> Result<(), Reason> {
         let MoveStage::Planned { epoch, to, options } = moved.stage else { return Err(Reason::StaleReport) };
         self.admit(Some(admitted))?;
-        moved.stage = match self.move_by_migration(&Relocation { vm: moved.vm, epoch, to, gain: 0 }, options)
-        {
+        let relocation = Relocation { vm: moved.vm, epoch, to, gain: 0, cold: false };
+        moved.stage = match self.move_by_migration(&relocation, options) {
             Ok(_) => MoveStage::Migrating(Operation::id_for(moved.vm.0, self.revision)),
             Err(reason) => MoveStage::Refused(reason),
         };

@@ -85,6 +85,7 @@ impl Cx<'_> {
                     if let Some((later, options)) =
                         c.later.iter().find(|it| it.vm == moved.vm).zip(c.migration)
                     {
+                        let options = MigrationRequest { cold: options.cold || later.cold, ..options };
                         moved.stage = MoveStage::Planned { epoch: later.epoch, to: later.to, options };
                     }
                 }

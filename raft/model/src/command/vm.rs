@@ -328,6 +328,9 @@ pub struct Relocation {
     /// Improvement of the balance by this move, in millionths; returned in the reply.
     #[serde(default, skip_serializing_if = "is_default")]
     pub gain: u64,
+    /// Whether the guest is stopped for its migration. From cluster version 11.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub cold: bool,
 }
 
 /// Stops pinned VMs because their node is being drained.

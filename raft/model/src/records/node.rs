@@ -131,7 +131,7 @@ pub struct Drain {
     /// How long a guest may take to shut down before it is powered off.
     pub stop_timeout_s: u32,
     pub pinned: DrainPinned,
-    /// Set if the drain migrates all VMs with their disks.
+    /// Set if the drain migrates all VMs. Otherwise it moves only the running failover VMs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub migration: Option<DrainMigration>,
 }

@@ -1,6 +1,7 @@
 //! Whether a node may go off. Maintenance, drains, rolling reboots and removals all use this rule.
 //!
-//! The result is never stored, so it changes with the state. A rolling reboot obeys it. The other requests only report it.
+//! The advice changes with the state. A rolling reboot obeys it, and a drain fails with its first obstacle. Apply therefore uses
+//! these rules, and a change needs a new cluster version.
 
 use std::collections::BTreeSet;
 
@@ -159,6 +160,16 @@ fn guests(state: &State, node: NodeId) -> impl Iterator<Item = &Vm> {
         state.migrations().into_iter().filter(move |(_, it)| it.from == node || it.to == Some(node));
     let migrating = migrations.filter_map(move |(operation, _)| state.vms.get(&operation.vm()?));
     state.vms_on(node).filter(|vm| may_run(vm)).chain(migrating)
+}
+
+/// Whether `node` is the source or the destination of a migration that is running, or whose VM is still starting.
+pub fn takes_part_in_migration(state: &State, node: NodeId) -> bool {
+    state.operations.values().any(|operation| {
+        let is_starting = |vm: &Vm| vm.recovery.starts_after == Some(operation.id);
+        operation.migration().is_some_and(|it| it.from == node || it.to == Some(node))
+            && (operation.is_running()
+                || operation.vm().and_then(|vm| state.vms.get(&vm)).is_some_and(is_starting))
+    })
 }
 
 /// Whether a VMM of the VM may be alive on its node, according to the VM's record.

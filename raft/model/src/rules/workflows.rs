@@ -11,6 +11,7 @@ use crate::records::upgrade::UpgradeStop;
 use crate::records::vm::{Vm, VmStatus};
 use crate::records::workflow::{Ending, MoveStage, MovedVm, Task};
 use crate::rules::names::qualified_name;
+use crate::rules::switch_off;
 use crate::rules::wanted::due;
 use crate::state::replicated::State;
 use crate::values::codes;
@@ -67,7 +68,14 @@ fn last_stage(state: &State, moved: &MovedVm) -> Option<MoveStage> {
     match moved.stage {
         MoveStage::Migrating(id) => match state.operations.get(&id).map(|it| it.state()) {
             Some(OperationState::Running) => None,
-            Some(OperationState::Succeeded) => Some(MoveStage::Arrived),
+            Some(OperationState::Succeeded) if !state.supports(Feature::KeptDisks) => {
+                Some(MoveStage::Arrived)
+            }
+            Some(OperationState::Succeeded) if vm.recovery.starts_after == Some(id) => None,
+            Some(OperationState::Succeeded) => {
+                let failure = state.operations.get(&id).and_then(|it| it.start_failure.clone());
+                Some(failure.map_or(MoveStage::Arrived, MoveStage::NotStarted))
+            }
             _ => Some(MoveStage::NotMigrated(id)),
         },
         // Another request has made this move.
@@ -168,13 +176,31 @@ fn is_emptied(state: &State, node: NodeId) -> bool {
     let is_leaving = |it: &Operation| it.is_running() && it.migration().is_some_and(|of| of.from == node);
     state.vms_on(node).next().is_none()
         && !(state.supports(Feature::LastSteps) && state.operations.values().any(is_leaving))
+        && !(state.supports(Feature::KeptDisks) && switch_off::takes_part_in_migration(state, node))
 }
 
-/// The result of a drain that has no more work to do.
+/// The result of a drain that has no more work to do. It has failed if its node must stay on, and is incomplete if a VM has
+/// not started after its migration.
 pub fn drained(state: &State, node: NodeId) -> Ending {
     let restarted = state.operations.values().filter(|it| state.drain_that_restarted_guest(it) == Some(node));
     let names: Vec<_> = restarted.map(|it| qualified_name(&it.project, &it.target.name)).collect();
-    if names.is_empty() { Ending::Succeeded } else { Ending::GuestsRestarted(names) }
+    if !names.is_empty() {
+        return Ending::GuestsRestarted(names);
+    }
+    let Some(node) = state.nodes.get(&node).filter(|_| state.supports(Feature::KeptDisks)) else {
+        return Ending::Succeeded;
+    };
+    let is_down = |it: &Operation| {
+        let vm = it.vm().filter(|vm| node.drained_vms.contains(vm)).and_then(|vm| state.vms.get(&vm));
+        it.start_failure.is_some()
+            && it.migration().is_some_and(|of| of.from == node.id)
+            && vm.is_some_and(|vm| vm.status == VmStatus::Error)
+    };
+    match switch_off::advice(state, node).obstacles.into_iter().next() {
+        Some(obstacle) => Ending::Failed(obstacle),
+        None if state.operations.values().any(is_down) => Ending::Incomplete,
+        None => Ending::Succeeded,
+    }
 }
 
 fn of_vms(vms: &[MovedVm], postponed: u32) -> Option<Ending> {

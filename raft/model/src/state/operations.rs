@@ -2,8 +2,10 @@
 
 use crate::records::operation::{MigrationCause, Operation, OperationResult};
 use crate::records::vm::{Restore, Vm};
+use crate::records::workflow::Task;
 use crate::state::replicated::State;
 use crate::values::id::{NodeId, OperationId};
+use crate::values::version::Feature;
 
 impl State {
     /// Whether an operation, a drain, a shutdown or a failure has stopped `vm`, and Holm will start it again.
@@ -58,9 +60,17 @@ impl State {
     /// The node whose present drain counts `operation` as an unsuccessful attempt. Such a record is kept, or the drain would try again.
     pub fn drain_that_attempted(&self, operation: &Operation) -> Option<NodeId> {
         let migration = operation.migration().filter(|of| of.request.cause == MigrationCause::Drain)?;
-        let round = self.nodes.get(&migration.from)?.drain?.migration?.round;
-        let has_failed = !operation.is_running() && !operation.is_committing;
-        (has_failed && operation.revision > round).then_some(migration.from)
+        let drain = self.nodes.get(&migration.from)?.drain?;
+        let end = operation.end.as_ref().filter(|_| !operation.is_committing)?;
+        let is_since_request = match drain.migration {
+            Some(options) => operation.revision > options.round,
+            // Each request of a drain gives its workflow a new revision.
+            None => {
+                let mut requests = self.workflows.all().filter(|it| it.task == Task::Drain(migration.from));
+                end.at >= drain.since && requests.all(|it| operation.revision > it.revision)
+            }
+        };
+        is_since_request.then_some(migration.from)
     }
 
     /// The node in whose present drain `operation` lost the memory of a guest. A repeated request for the drain does not hide that.
@@ -74,8 +84,12 @@ impl State {
     /// Whether a VM or a drain still refers to a finished operation.
     pub(crate) fn is_referenced(&self, operation: &Operation) -> bool {
         let restored = operation.vm().and_then(|vm| self.vms.get(&vm)?.restored);
+        let keeps_attempts = |node: NodeId| {
+            self.supports(Feature::KeptDisks)
+                || self.nodes.get(&node).and_then(|it| it.drain?.migration).is_some()
+        };
         restored.is_some_and(|restored| restored.operation == operation.id)
-            || self.drain_that_attempted(operation).is_some()
+            || self.drain_that_attempted(operation).is_some_and(keeps_attempts)
             || self.drain_that_restarted_guest(operation).is_some()
     }
 

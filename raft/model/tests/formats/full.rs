@@ -110,7 +110,13 @@ fn entries() -> Vec<(&'static str, Command)> {
             Command::MoveVms(MoveVms {
                 later: Vec::new(),
                 migration: None,
-                moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 12_500 }],
+                moves: vec![Relocation {
+                    vm: vm(),
+                    epoch: epoch(),
+                    to: NodeId(2),
+                    gain: 12_500,
+                    cold: false,
+                }],
                 stop: force,
                 planned: Some(4),
                 admitted,

@@ -32,7 +32,7 @@ fn entries_that_migrate_need_version_6_and_are_read_and_written_unchanged() {
         Command::ReportNode(ReportNode { node, sequence: 1, peer_addr, api_addr, report }),
         Command::MoveVms(MoveVms {
             later: Vec::new(),
-            moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 1 }],
+            moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 1, cold: false }],
             stop: StopMode::Force,
             planned: Some(1),
             admitted: None,

@@ -59,7 +59,7 @@ pub fn commands() -> Vec<Command> {
         Command::MoveVms(MoveVms {
             later: Vec::new(),
             migration: None,
-            moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 0 }],
+            moves: vec![Relocation { vm: vm(), epoch: epoch(), to: NodeId(2), gain: 0, cold: false }],
             planned: None,
             admitted: None,
             stop: StopMode::Graceful { timeout_s: 60 },

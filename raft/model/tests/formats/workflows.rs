@@ -79,7 +79,7 @@ fn steps_are_read_and_written_unchanged() {
 
 #[test]
 fn later_moves_need_version_8() {
-    let moves = vec![Relocation { vm: vm(), epoch: Epoch(Revision(3)), to: NodeId(1), gain: 5 }];
+    let moves = vec![Relocation { vm: vm(), epoch: Epoch(Revision(3)), to: NodeId(1), gain: 5, cold: false }];
     let command = Command::MoveVms(MoveVms {
         later: moves.clone(),
         moves,
@@ -91,6 +91,22 @@ fn later_moves_need_version_8() {
     assert_eq!(command.needs_version(), 8);
     let entry = entry(command);
     let committed = committed("entry-MoveVms-later.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn cold_moves_need_version_11() {
+    let command = Command::MoveVms(MoveVms {
+        moves: vec![Relocation { vm: vm(), epoch: Epoch(Revision(3)), to: NodeId(1), gain: 5, cold: true }],
+        later: Vec::new(),
+        stop: StopMode::Force,
+        planned: Some(1),
+        admitted: None,
+        migration: Some(MigrationRequest::default()),
+    });
+    assert_eq!(command.needs_version(), 11);
+    let entry = entry(command);
+    let committed = committed("entry-MoveVms-cold.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }
 

@@ -43,7 +43,7 @@ pub fn command_of(step: &Step, state: &State, n: u64) -> Command {
             Command::MoveVms(MoveVms {
                 later: Vec::new(),
                 migration: None,
-                moves: vec![Relocation { vm: vm_id(*vm), epoch, to: *to, gain: 0 }],
+                moves: vec![Relocation { vm: vm_id(*vm), epoch, to: *to, gain: 0, cold: false }],
                 planned: (vm % 2 == 0).then_some(1),
                 admitted: judged(*vm),
                 stop: StopMode::Force,

@@ -1,10 +1,9 @@
 //! Why a drain cannot migrate a VM, and the commands that the operator can choose from.
 
 use holm_model::names::qualified_name;
+use holm_model::switch_off::may_run;
 use holm_model::vm::Vm;
 use holm_model::{Message, State, VmId};
-
-use crate::decide::drain_outlook::may_run;
 
 /// Why a drain does not migrate a VM.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,6 +53,7 @@ impl Hindrance {
     pub fn choices(&self, state: &State, vm: &Vm) -> Vec<String> {
         let name = qualified_name(&vm.project, &vm.name);
         let node = vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node));
+        let moves_all = node.and_then(|node| node.drain).is_none_or(|drain| drain.migration.is_some());
         let node = node.map_or("NODE", |node| node.name.as_str());
         let drain = format!("holm node drain {node} --migrate");
         let mut choices = vec![match self.kind {
@@ -68,8 +68,18 @@ impl Hindrance {
             HindranceKind::NoDestination => {
                 format!("To see the obstacle on each node, run `holm vm migrate {name} --dry-run`")
             }
-            HindranceKind::Failed | HindranceKind::Cancelled => format!("To try again, run `{drain}`"),
+            HindranceKind::Failed | HindranceKind::Cancelled if moves_all => {
+                format!("To try again, run `{drain}`")
+            }
+            HindranceKind::Failed | HindranceKind::Cancelled => {
+                format!("To try again, run `holm node drain {node}`")
+            }
         }];
+        // The other choices would also migrate the pinned VMs.
+        if !moves_all {
+            choices.push(format!("To leave it on the node with its disks, run `holm vm stop {name}`"));
+            return choices;
+        }
         if self.can_migrate_cold {
             choices.push(format!(
                 "To stop the VM and start it on another node, run `holm vm migrate {name} --cold`"

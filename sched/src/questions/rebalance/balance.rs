@@ -4,11 +4,10 @@ use holm_model::migration::{is_live, reservation_of};
 use holm_model::node::Node;
 use holm_model::screen::lack_on;
 use holm_model::usb;
-use holm_model::vm::{Claim, Vm};
+use holm_model::vm::Vm;
 use holm_model::{Message, NodeId, ResourceClass, Resources, State, codes, feasible};
 
 use crate::decide::migration::obstacles::{self, Obstacle, ObstacleKind};
-use crate::questions::rebalance::plan::Method;
 use crate::rules::host::Host;
 use crate::rules::policy::Policy;
 use crate::rules::request::{BatchPlacements, Request};
@@ -22,7 +21,6 @@ pub struct LoadModel<'a> {
     takes: Vec<bool>,
     classes: Vec<Class>,
     placed: BatchPlacements,
-    method: Method,
 }
 
 /// How one class is used.
@@ -83,7 +81,7 @@ impl Class {
 }
 
 impl<'a> LoadModel<'a> {
-    pub fn of(state: &'a State, policy: &'a Policy, method: Method) -> Self {
+    pub fn of(state: &'a State, policy: &'a Policy) -> Self {
         let hosts = Host::all(state);
         let takes: Vec<bool> = hosts.iter().map(|host| feasible::compute_status(host.node).is_ok()).collect();
         let is_closed = |at: &usize| !takes[*at] && hosts[*at].node.up && hosts[*at].node.fence.is_none();
@@ -116,7 +114,7 @@ impl<'a> LoadModel<'a> {
             (multiplier != 0).then_some(class)
         };
         let classes = weighers.into_iter().filter_map(class).collect();
-        Self { state, policy, hosts, takes, classes, placed: BatchPlacements::new(), method }
+        Self { state, policy, hosts, takes, classes, placed: BatchPlacements::new() }
     }
 
     pub fn imbalance(&self) -> i64 {
@@ -133,14 +131,14 @@ impl<'a> LoadModel<'a> {
         if mean < 0 { -root } else { root }
     }
 
-    /// The move that gains most: which of `vms`, to which host, how much. It must gain the `least` of its VM.
-    pub fn best(&self, vms: &[&Vm], least: &dyn Fn(&Vm) -> u64) -> Option<(usize, usize, u64)> {
+    /// The move that gains most: which of `vms`, to which host, how much. It must gain at least `least`.
+    pub fn best(&self, vms: &[&Vm], least: u64, cold: bool) -> Option<(usize, usize, u64)> {
         let now = self.imbalance();
         let mut best: Option<(usize, usize, u64)> = None;
         for (at, vm) in vms.iter().enumerate() {
             let Some(claim) = &vm.claim else { continue };
             let Some(from) = self.place_of(claim.node) else { continue };
-            let (mut asked, moved, least) = (None, self.moved_with(vm, claim), least(vm));
+            let (mut asked, moved) = (None, reservation_of(self.state, vm));
             for to in (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]) {
                 let gain = u64::try_from(now - self.after(&moved, Some(from), to)).unwrap_or(0);
                 if gain < least || best.is_some_and(|(.., most)| gain <= most) {
@@ -148,7 +146,7 @@ impl<'a> LoadModel<'a> {
                 }
                 let request = asked.get_or_insert_with(|| self.request(vm));
                 if self.policy.passes(request, &self.hosts[to])
-                    && self.obstacle(vm, self.hosts[from].node, self.hosts[to].node).is_none()
+                    && self.obstacle(vm, self.hosts[from].node, self.hosts[to].node, cold).is_none()
                 {
                     best = Some((at, to, gain));
                 }
@@ -160,14 +158,15 @@ impl<'a> LoadModel<'a> {
     /// Why the VM cannot go to its best host, if none of the moves that would gain `min_gain` is possible.
     pub fn refusal(&self, vm: &Vm, min_gain: u64) -> Option<Message> {
         let claim = vm.claim.as_ref()?;
-        let (from, moved, now) = (self.place_of(claim.node)?, self.moved_with(vm, claim), self.imbalance());
+        let (from, moved, now) =
+            (self.place_of(claim.node)?, reservation_of(self.state, vm), self.imbalance());
         let others = (0..self.hosts.len()).filter(|to| *to != from && self.takes[*to]);
         let mut better: Vec<(i64, usize)> =
             others.map(|to| (self.after(&moved, Some(from), to), to)).collect();
         better.retain(|(after, _)| u64::try_from(now - after).is_ok_and(|gain| gain >= min_gain));
         let best = &self.hosts[better.iter().min()?.1];
         let request = self.request(vm);
-        let obstacle = |to: &Host<'_>| self.obstacle(vm, self.hosts[from].node, to.node);
+        let obstacle = |to: &Host<'_>| self.obstacle(vm, self.hosts[from].node, to.node, false);
         let is_possible = |to: &Host<'_>| self.policy.passes(&request, to) && obstacle(to).is_none();
         if better.iter().any(|(_, to)| is_possible(&self.hosts[*to])) {
             return None;
@@ -183,17 +182,11 @@ impl<'a> LoadModel<'a> {
     where
         'a: 'v,
     {
-        let request = Request::new(self.state, &self.placed, vm);
-        if self.method == Method::Migrate { request.migrating(self.state) } else { request }
+        Request::new(self.state, &self.placed, vm).migrating(self.state)
     }
 
-    /// The resources that leave the VM's host with it.
-    fn moved_with(&self, vm: &Vm, claim: &Claim) -> Resources {
-        if self.method == Method::Migrate { reservation_of(self.state, vm) } else { claim.resources.clone() }
-    }
-
-    /// A better balance is worth neither a stopped guest nor a lost network, screen or USB device.
-    fn obstacle(&self, vm: &Vm, from: &Node, to: &Node) -> Option<Obstacle> {
+    /// A better balance is not worth a lost network, screen or USB device. Only a `cold` move may stop a guest.
+    fn obstacle(&self, vm: &Vm, from: &Node, to: &Node, cold: bool) -> Option<Obstacle> {
         if let Some(message) = lack_on(vm, to).filter(|_| lack_on(vm, from).is_none()) {
             return Some(Obstacle { node: Some(to.id), kind: ObstacleKind::Screen, message });
         }
@@ -202,10 +195,7 @@ impl<'a> LoadModel<'a> {
             let message = usb::describe_lack(&devices, to);
             return Some(Obstacle { node: Some(to.id), kind: ObstacleKind::Usb, message });
         }
-        if self.method != Method::Migrate {
-            return None;
-        }
-        let counts = |it: &Obstacle| is_live(vm, false) || it.kind == ObstacleKind::Network;
+        let counts = |it: &Obstacle| is_live(vm, cold) || it.kind == ObstacleKind::Network;
         obstacles::of_platform(from, to)
             .or_else(|| obstacles::between(self.state, vm, from, to).into_iter().find(counts))
     }
@@ -227,17 +217,15 @@ impl<'a> LoadModel<'a> {
     pub fn gain(&self, vm: &Vm, to: NodeId) -> Option<i64> {
         let claim = vm.claim.as_ref()?;
         let from = self.place_of(claim.node)?;
-        Some(self.imbalance() - self.after(&self.moved_with(vm, claim), Some(from), self.place_of(to)?))
+        Some(self.imbalance() - self.after(&reservation_of(self.state, vm), Some(from), self.place_of(to)?))
     }
 
     /// Makes a move. For a VM that has left its host already, only the arrival is left to make.
     pub fn make(&mut self, vm: &Vm, to: NodeId) -> Option<()> {
         let to = self.place_of(to)?;
         let from = vm.claim.as_ref().and_then(|claim| self.place_of(claim.node));
-        let claim = vm
-            .claim
-            .as_ref()
-            .map_or_else(|| feasible::claim_of(&vm.spec), |claim| self.moved_with(vm, claim));
+        let claim =
+            if vm.claim.is_some() { reservation_of(self.state, vm) } else { feasible::claim_of(&vm.spec) };
         for class in &mut self.classes {
             let amount = claim.get(&class.class);
             (class.sum, class.sum_of_squares) = class.moved(from, to, &self.takes, amount);

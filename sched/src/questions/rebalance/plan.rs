@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use holm_model::migration::is_live;
 use holm_model::required_node::may_move;
-use holm_model::vm::{Vm, VmStatus};
+use holm_model::version::Feature;
+use holm_model::vm::{Vm, VmStatus, WantPower};
 use holm_model::{Message, NodeId, State, VmId, codes};
 use holm_wording::Worded;
 use serde::{Deserialize, Serialize};
@@ -17,7 +19,7 @@ use crate::rules::policy::Policy;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Bounds {
     pub max_moves: usize,
-    /// The least that all moves together must gain, in millionths. A move that discards a disk must gain it by itself.
+    /// The least that all moves together must gain, in millionths. A move that stops a guest must gain it by itself.
     pub min_gain: u64,
 }
 
@@ -27,14 +29,14 @@ impl Default for Bounds {
     }
 }
 
-/// How VMs get to their new nodes.
+/// The VMs that a plan can move. Each migrates with its disks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Method {
-    /// The VM is stopped, and gets a new root disk.
+pub enum Scope {
+    /// Failover VMs, and the VMs that are off and could fail over. A guest is stopped if it cannot migrate live.
     #[default]
-    Recreate,
-    /// The VM migrates with its disks, live if it runs.
-    Migrate,
+    Failover,
+    /// Pinned VMs too. No guest is stopped.
+    All,
 }
 
 /// Moves, in the order in which they gain most.
@@ -47,8 +49,6 @@ pub struct Plan {
     pub moves: Vec<Move>,
     /// VMs that cannot be moved at all, or not to a node where they would improve the balance, and why.
     pub fixed: Vec<UnmovableVm>,
-    #[serde(skip)]
-    pub method: Method,
 }
 
 /// The move of one VM.
@@ -60,6 +60,8 @@ pub struct Move {
     pub to: NodeId,
     /// The amount by which the move lowers the imbalance after the moves before it, in millionths.
     pub gain: u64,
+    /// Whether the guest is stopped for the migration, and started afterwards.
+    pub cold: bool,
 }
 
 /// A VM that cannot be moved.
@@ -71,50 +73,50 @@ pub struct UnmovableVm {
     pub why: String,
 }
 
-/// The plan for `state`, with moves that recreate VMs.
-pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds) -> Plan {
-    rebalance_by(state, policy, bounds, Method::Recreate)
-}
-
 /// The plan for `state`. VMs that are migrating count on their destinations.
-pub fn rebalance_by(state: &State, policy: &Policy, bounds: Bounds, method: Method) -> Plan {
+pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds, scope: Scope) -> Plan {
     let state = &complete_migrations(state);
     let unchanged = || {
-        let mut picture = LoadModel::of(state, policy, method);
+        let mut picture = LoadModel::of(state, policy);
         under_way(state).chain(moved_while_off(state)).for_each(|(vm, to)| _ = picture.make(vm, to));
         picture
     };
     let mut picture = unchanged();
     let before = picture.imbalance();
-    let mut plan = Plan { before, after: before, method, ..Plan::default() };
-    let mut movable: Vec<&Vm> = Vec::new();
-    for vm in state.vms.values().filter(|vm| vm.status != VmStatus::Deleting) {
-        if vm.claim.is_some() {
-            match check_movable(state, vm, method) {
-                Ok(()) => movable.push(vm),
-                Err(why) => plan.fixed.extend(unmovable(vm, &why)),
-            }
+    let mut plan = Plan { before, after: before, ..Plan::default() };
+    let (mut staying, mut may_stop) = (Vec::new(), Vec::new());
+    for vm in state.vms.values().filter(|vm| vm.status != VmStatus::Deleting && vm.claim.is_some()) {
+        let can_stop = can_migrate_cold(state, vm, scope);
+        may_stop.extend(can_stop.then_some(vm));
+        match check_movable(state, vm, scope) {
+            Ok(()) => staying.push(vm),
+            Err(why) => plan.fixed.extend(unmovable(vm, &why).filter(|_| !can_stop)),
         }
     }
     let (min_gain, mut gained) = (bounds.min_gain.max(1), 0);
     // Once the plan has reached its threshold, a move must be worth the disturbance of its guest.
     let worthwhile = min_gain.div_ceil(10);
-    let least = |vm: &Vm, usual: u64| if discards_disk(vm, method) { min_gain } else { usual };
-    let mut staying = movable.clone();
+    let movable = staying.clone();
     while plan.moves.len() < bounds.max_moves {
-        let usual = if gained < min_gain { 1 } else { worthwhile };
-        let best = picture.best(&staying, &|vm| least(vm, usual));
-        let Some((at, to, gain)) = best else { break };
-        let (vm, to) = (staying.remove(at), picture.hosts[to].id());
+        let least = if gained < min_gain { 1 } else { worthwhile };
+        let best = |vms: &[&Vm], least, cold| {
+            let (at, to, gain) = picture.best(vms, least, cold)?;
+            Some((vms[at].id, picture.hosts[to].id(), gain, cold))
+        };
+        let best = best(&staying, least, false).or_else(|| best(&may_stop, min_gain, true));
+        let Some((id, to, gain, cold)) = best else { break };
+        let vm = &state.vms[&id];
         let Some(from) = vm.claim.as_ref().map(|claim| claim.node) else { break };
+        staying.retain(|other| other.id != id);
+        may_stop.retain(|other| other.id != id);
         picture.make(vm, to);
         gained += gain;
-        plan.moves.push(Move { vm: vm.id, name: vm.name.clone(), from, to, gain });
+        plan.moves.push(Move { vm: vm.id, name: vm.name.clone(), from, to, gain, cold });
     }
     if gained < min_gain {
         (plan.moves, picture, staying) = (Vec::new(), unchanged(), movable);
     }
-    let refused = |vm| unmovable(vm, &picture.refusal(vm, least(vm, worthwhile))?);
+    let refused = |vm| unmovable(vm, &picture.refusal(vm, worthwhile)?);
     plan.fixed.extend(staying.into_iter().filter_map(refused));
     plan.after = picture.imbalance();
     plan
@@ -126,9 +128,13 @@ fn moved_while_off(state: &State) -> impl Iterator<Item = (&Vm, NodeId)> {
     unplaced.filter_map(|vm| Some((vm, vm.recovery.move_to?)))
 }
 
-/// A VM that has never started counts too, because it can start before it leaves.
-fn discards_disk(vm: &Vm, method: Method) -> bool {
-    method == Method::Recreate && vm.spec.size.disk_gib > 0 && !vm.keeps_disks()
+/// Whether a plan may stop the guest of `vm`. A VM with snapshots is spared that.
+fn can_migrate_cold(state: &State, vm: &Vm, scope: Scope) -> bool {
+    scope == Scope::Failover
+        && state.supports(Feature::KeptDisks)
+        && is_live(vm, false)
+        && may_move(state, vm).is_ok()
+        && source_refusal(state, vm, true).is_none()
 }
 
 fn unmovable(vm: &Vm, why: &Message) -> Option<UnmovableVm> {
@@ -136,16 +142,19 @@ fn unmovable(vm: &Vm, why: &Message) -> Option<UnmovableVm> {
 }
 
 /// The plan groups VMs by their reason, so a reason does not name the VM.
-fn check_movable(state: &State, vm: &Vm, method: Method) -> Result<(), Message> {
-    match method {
-        _ if state.migration_of(vm).is_some() => Err(codes::move_already_leaving()),
-        Method::Recreate => may_move(state, vm),
-        Method::Migrate if vm.spec.node.is_some() => Err(codes::move_fixed_node()),
-        Method::Migrate if vm.recovery.stopped_for.is_some() => Err(codes::move_stopped_by_drain()),
-        Method::Migrate => {
-            source_refusal(state, vm, false).map_or(Ok(()), |_| Err(codes::move_cannot_migrate()))
+fn check_movable(state: &State, vm: &Vm, scope: Scope) -> Result<(), Message> {
+    let is_included = scope == Scope::All || vm.is_failover_in_force() || may_move(state, vm).is_ok();
+    Err(match () {
+        () if state.migration_of(vm).is_some() || vm.recovery.vacate.is_some() => {
+            codes::move_already_leaving()
         }
-    }
+        () if vm.spec.node.is_some() => codes::move_fixed_node(),
+        () if vm.recovery.stopped_for.is_some() => codes::move_stopped_by_drain(),
+        () if !is_included && vm.power.want == WantPower::On => codes::move_running_pinned(),
+        () if !is_included => codes::move_pinned(),
+        () if source_refusal(state, vm, false).is_some() => codes::move_cannot_migrate(),
+        () => return Ok(()),
+    })
 }
 
 impl Plan {

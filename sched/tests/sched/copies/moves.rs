@@ -7,9 +7,8 @@ use holm_model::operation::MigrationRequest;
 use holm_model::vm::Availability;
 use holm_model::{NodeId, VmId};
 use holm_sched::Policy;
-use holm_sched::drain_outlook::{DrainAction, DrainOutlook};
 use holm_sched::migrating_drain::{Status, Step, plan, status};
-use holm_sched::rebalance::{Bounds, Method, rebalance_by};
+use holm_sched::rebalance::{Bounds, Scope, rebalance};
 use holm_wording::Worded;
 
 use super::DB;
@@ -39,8 +38,9 @@ fn blocker(cluster: &Cluster) -> String {
     }
 }
 
-fn next_of_plain_drain(cluster: &Cluster) -> DrainAction {
-    DrainOutlook::new(&cluster.state, &Policy::default(), &Default::default()).left[0].next.clone()
+fn next_of_plain_drain(cluster: &Cluster) -> Step {
+    let node = &cluster.state.nodes[&NodeId(1)];
+    plan(&cluster.state, node, node.drain.unwrap()).remove(0).step
 }
 
 #[test]
@@ -102,29 +102,31 @@ fn plain_drain_waits_for_the_copy_and_keeps_the_disks() {
     let (mut cluster, vm) = catching_up();
     cluster.drain(1, DrainPinned::Stop);
     cluster.control();
-    assert_eq!(next_of_plain_drain(&cluster), DrainAction::AwaitsCopy { to: NodeId(2) });
+    assert!(matches!(next_of_plain_drain(&cluster), Step::AwaitsCopy(_)));
     cluster.set_up(2, false);
-    assert_eq!(next_of_plain_drain(&cluster), DrainAction::Stuck);
+    assert!(matches!(next_of_plain_drain(&cluster), Step::Blocked(_)));
     cluster.set_up(2, true);
 
     let began = cluster.mirror(vm).began;
     cluster.confirm(vm);
+    cluster.report_facts(1, Default::default());
     cluster.control();
-    cluster.release(vm, ReleaseCause::Vacated);
-    assert_eq!((cluster.placed_on(vm), cluster.mirror(vm).began), (Some(2), began));
+    assert!(cluster.migration(vm).unwrap().is_live);
+    cluster.complete(vm);
+    assert_eq!((cluster.node_of(vm), cluster.mirror(vm).began), (2, began));
 }
 
 #[test]
 fn rebalancing_moves_a_vm_only_to_its_current_copy() {
     let mut cluster = Cluster::with_drbd(&[MEDIUM; 3]);
     let vms = [(); 2].map(|()| cluster.joining_on(1, 2, DB));
-    let moves = |cluster: &Cluster, method| -> Vec<(VmId, u64)> {
-        let plan = rebalance_by(&cluster.state, &Policy::default(), Bounds::default(), method);
+    let moves = |cluster: &Cluster, scope| -> Vec<(VmId, u64)> {
+        let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), scope);
         plan.moves.iter().map(|planned| (planned.vm, planned.to.0)).collect()
     };
-    assert_eq!([Method::Migrate, Method::Recreate].map(|method| moves(&cluster, method)), [[], []]);
+    assert_eq!([Scope::All, Scope::Failover].map(|scope| moves(&cluster, scope)), [[], []]);
     cluster.confirm(vms[1]);
-    assert_eq!([Method::Migrate, Method::Recreate].map(|method| moves(&cluster, method)), [[(vms[1], 2)]; 2]);
+    assert_eq!([Scope::All, Scope::Failover].map(|scope| moves(&cluster, scope)), [[(vms[1], 2)]; 2]);
 }
 
 #[test]

@@ -109,6 +109,7 @@ fn rebalances_are_printed_in_all_formats() {
         from: "n1".into(),
         to: "n2".into(),
         gain: 8.35,
+        downtime: Some("a pause of up to 2 seconds".into()),
         operation: None,
     };
     let why = "it runs and is pinned, and there is no live migration: stop it first";

@@ -84,6 +84,7 @@ impl Needs {
             Command::MoveVms(c) => {
                 self.add(Feature::Migrations, c.migration.is_some());
                 self.add(Feature::Workflows, !c.later.is_empty());
+                self.add(Feature::KeptDisks, c.moves.iter().chain(&c.later).any(|it| it.cold));
             }
             Command::SetNodeDrain(c) => {
                 self.add(Feature::Migrations, c.drain.is_some_and(|it| it.migration.is_some()))

@@ -22,6 +22,9 @@ codes! {
     migration_stop_overdue();
     move_cannot_migrate();
     move_obstructed(node, obstacle);
+    move_pinned();
+    drain_pinned_vm();
+    drain_needs_migrations();
     drain_node_down(node);
     drain_stopped_vm();
     drain_migration_cancelled(by);
