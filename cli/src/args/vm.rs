@@ -128,8 +128,9 @@ pub enum Verb {
     /// Holm applies the change while the guest runs, if the guest allows it. Otherwise the change is pending until the
     /// VM is restarted. Sizes that you do not specify keep their values.
     Resize(super::resize::Resize),
-    /// Start the VMs of a failed node on other nodes, with new root disks.
+    /// Take VMs from a failed node, so that they can be restored or started on other nodes.
     ///
+    /// A VM that loses its root disk stays off until you restore it or accept the loss, unless it has `--disk-loss recreate`.
     /// Make sure that the failed machine is switched off.
     Evacuate(Evacuate),
     /// Move a VM with its disks and snapshots to another node of its cluster.
@@ -155,7 +156,7 @@ pub enum Verb {
     /// The root disk and all local volumes are from one moment. The VM keeps running, except for a pause that
     /// --max-pause limits. To move the VM permanently, stop it first.
     Export(super::vm_export::Export),
-    /// Give up the disks that a VM has lost, so that it no longer awaits a restore.
+    /// Give up a VM's lost disks, or the parts that it lacks after a restore, so that it can start without them.
     AcceptLoss(Target),
     /// Clear the task of a VM that is stuck.
     ///

@@ -34,7 +34,7 @@ fn initramfs_and_missing_seed_follow_the_vm() {
     site.good(&format!("vm create web {OPTIONS}"));
     site.bad("image delete initrd", &["web"]);
     site.good("vm migrate web");
-    assert!(site.warnings("vm clone web copy").contains("because it has no seed"));
+    assert!(site.warnings("vm clone web copy --off").contains("because it has no seed"));
     assert_has_options(&site, "copy");
     site.good("vm delete copy");
     site.good("trash restore copy");
@@ -46,7 +46,9 @@ fn initramfs_and_missing_seed_follow_the_vm() {
     let folder = fs::read_dir(site.path("out/web")).unwrap().next().unwrap().unwrap().path();
     let record: Value = fs::read_to_string(folder.join("vm.json")).unwrap().parse().unwrap();
     assert_eq!(record["format"], 4);
-    assert!(site.warnings(&format!("vm restore {} --name twin", folder.display())).contains("and no seed"));
+    assert!(
+        site.warnings(&format!("vm restore {} --name twin --off", folder.display())).contains("and no seed")
+    );
     site.good("vm delete web copy twin --purge");
     site.good("image delete initrd");
     site.good(&format!("vm restore {}", folder.display()));

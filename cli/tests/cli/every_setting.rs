@@ -149,7 +149,7 @@ fn take_every_way(cells: &str, options: &str, unset: &[Setting]) -> Option<([Clu
     let if_set = |all: &[Setting]| Vec::from_iter(all.iter().copied().filter(|it| !unset.contains(it)));
     let changed = |vm: &str| changed(&site, &original, vm);
 
-    site.good("vm clone web copy");
+    site.good(if unset.contains(&NoSeed) { "vm clone web copy" } else { "vm clone web copy --off" });
     let own = [
         Name,
         Smbios,

@@ -61,8 +61,7 @@ fn evacuated_vm_gets_the_volume_of_its_backup_as_a_new_one() {
     run(&dev, "vm detach web data --no-wait");
     let evacuated = dev.holm_with(&["vm", "evacuate", "web", "--confirm-node-off"], &[]);
     let warned = stderr(&evacuated);
-    assert!(evacuated.status.success() && warned.contains("its new disk lacks their data"), "{warned}");
-    run(&dev, "vm stop web --force");
+    assert!(evacuated.status.success() && warned.contains("awaits its restore"), "{warned}");
 
     let restored = dev.holm_with(&["vm", "restore", folder.trim(), "--replace-disk"], &[]);
     let messages = stderr(&restored);

@@ -36,7 +36,7 @@ pub fn all(observed: &Observations) -> Vec<Finding> {
         let message = format!(
             "{number} cannot start on a node that is down: {names}. If the machine is permanently off, run `holm node remove \
              NODE --confirm-node-off`, and restore its VMs with `holm backup restore --all` or, from files, `holm vm restore`. \
-             If a VM has no backup, `holm vm start NAME` then starts it elsewhere with a new disk"
+             If a VM has no backup, `holm vm accept-loss NAME` then lets it start elsewhere with a new disk"
         );
         findings.push(Finding::new(CHECK, Level::Note, message));
     }

@@ -14,6 +14,7 @@ use holm_sched::admissible_prefix::admissible_prefix;
 use holm_sched::admission::{admitted_at, brings_failover, is_judged, objections};
 
 use super::recovery::{await_own_report, refuse_second_run};
+use super::vms::unsafe_starts;
 use super::{
     Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, attempt, run_blocking,
 };
@@ -62,7 +63,8 @@ pub async fn perform_admitted(
                 Some(command) => command.clone(),
                 None => admitted_at(build(state)?, Revision::default()),
             };
-            refuse_second_run(state, &command).map(|()| command)
+            refuse_second_run(state, &command)?;
+            unsafe_starts::refuse(state, intent, &command).map(|()| command)
         };
         tries -= 1;
         match attempt(&app.raft, intent, basis, &admitted).await? {

@@ -19,6 +19,7 @@ const OF_RECORD: &[(&str, &str, &str, &str)] = &[
     ("node show", "Summary", "", ""),
     ("node uncordon", "Uncordon", "", "uncordon"),
     ("snapshot list", "Snapshots", "snapshots", ""),
+    ("vm accept-loss", "Accept the loss", "", "accept-loss"),
     ("vm console", "Console", "console", ""),
     ("vm copies show", "Disks", "disks", ""),
     ("vm delete", "Delete", "", "delete"),

@@ -6,6 +6,7 @@
 mod backup_space;
 mod conflict;
 mod fit;
+mod hold;
 mod identity;
 pub mod images;
 mod in_place;

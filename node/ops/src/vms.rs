@@ -32,6 +32,7 @@ pub mod screen_setting;
 mod seed_warnings;
 pub mod settings;
 pub mod tunnel;
+pub(super) mod unsafe_starts;
 
 use holm_model::access::AccessRole;
 use holm_model::reply::Kind;

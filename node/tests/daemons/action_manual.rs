@@ -30,6 +30,7 @@ fn requirement(requirement: &Requirement) -> &'static str {
         Requirement::NodeDown => "The VM's node is down.",
         Requirement::NoUnfinishedClone => "The VM is not being cloned.",
         Requirement::DisksPresent => "No disk is missing.",
+        Requirement::NotHeld => "The VM is not lost, incomplete or a copy with the identity of another.",
         Requirement::DisksMatch => "All disks match their records.",
         Requirement::StorageRecognised => "The node recognises its storage.",
         Requirement::InCell => "The VM is in a cell.",

@@ -55,12 +55,12 @@ test('a dead node is reported, evacuated and removed from another node', async (
   await page.goto(cluster.url('nodes/n3'));
   await expect(link(page, 'n3 › Replace')).toBeVisible();
   await chooseFromMenu(pageHead(page), 'Evacuate its VMs');
-  await expect(page.getByRole('dialog')).toContainText('get a new root disk without their data: web');
+  await expect(page.getByRole('dialog')).toContainText('lose their root disks: web');
   await expect(button(page, 'Evacuate web')).toBeDisabled();
   await field(page, 'I have checked that n3 is powered off').check();
   await expectAccessible(page);
   await submit(page, 'Evacuate web');
-  await expect.poll(() => cluster.vm('web')).toMatchObject({ status: 'ACTIVE', node_up: true });
+  await expect.poll(() => cluster.vm('web')).toMatchObject({ status: 'SHUTOFF', node: null });
 
   await chooseFromMenu(pageHead(page), 'Remove');
   await submit(page, 'Remove n3');

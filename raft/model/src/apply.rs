@@ -37,6 +37,7 @@ mod generation;
 mod group;
 mod guest;
 mod hardware;
+mod hold;
 mod host_update;
 mod image;
 mod image_changes;

@@ -26,6 +26,7 @@ pub use records::{
     group, guest, host_devices, image, migration_facts, network, node, openstack, operation, policy, port,
     project, scheduling, token_expiry, vm, volume,
 };
+pub use rules::holds;
 pub use rules::lost_disks;
 pub use rules::readiness;
 pub use rules::screen;

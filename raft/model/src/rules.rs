@@ -12,6 +12,7 @@ pub mod feasible;
 pub mod firewall;
 pub mod fitness;
 pub mod guests;
+pub mod holds;
 pub mod hypervisors;
 pub mod image_holders;
 pub mod lan_addresses;

@@ -41,4 +41,40 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("copy_without_published_port", "a copy of a VM does not get the published port {port}"),
     ("copy_without_extra_address", "a copy of a VM does not get the extra address {address}"),
+    (
+        "vm_incomplete",
+        "VM {vm} stays off, because it lacks {parts}. {advice}. To let it start as it is, run `holm vm accept-loss {vm}`",
+    ),
+    (
+        "vm_has_identity_of",
+        "VM {vm} stays off while VM {original} exists. It has the same host name, SSH host keys and network settings, \
+         because it has no seed. To start it without a network and change them, first run `holm vm set {vm} --no-network`",
+    ),
+    ("restored_vm_held", "The disks are restored, but {cause}"),
+    ("missing_parts_accepted", "the VM may start without its missing parts"),
+    ("its_network", "its network {network}"),
+    ("its_interface", "the network of its interface {mac}"),
+    ("its_security_group", "a security group of its interface on network {network}"),
+    ("its_server_group", "its server group"),
+    ("its_volume", "its volume {volume}"),
+    ("its_deleted_volume", "a volume that was deleted"),
+    ("its_image_file", "the file of image {image}, which it boots from"),
+    ("its_volume_data", "the data of its volume {volume}"),
+    ("advice_attach_network", "Create the network again, and run `holm vm interface attach {vm} {network}`"),
+    (
+        "advice_attach_interface",
+        "Choose a network, and run `holm vm interface attach {vm} NETWORK --mac {mac}`",
+    ),
+    (
+        "advice_set_security_groups",
+        "Give all its groups to `holm vm interface set {vm} {network} --security-group GROUP`",
+    ),
+    ("advice_server_group", "An existing VM cannot join a server group"),
+    ("advice_attach_volume", "Make the volume available, and run `holm vm attach {vm} {volume}`"),
+    (
+        "advice_attach_deleted_volume",
+        "If `holm trash list` shows the volume, restore it, and run `holm vm attach {vm} VOLUME`",
+    ),
+    ("advice_volume_data", "Restore a backup from `holm backup list --vm {vm}` that has the volume"),
+    ("advice_import_boot_image", "Import the same file again, and run `holm vm start {vm}`"),
 ];

@@ -142,7 +142,7 @@ fn check(old: &Node, lost: &[String], confirm_node_off: bool) -> Result<(), Erro
                 lost.join(", ")
             ),
             hint: Some(
-                "if the machine is permanently off, add --confirm-node-off. To start a VM on another node \
+                "if the machine is permanently off, add --confirm-node-off. To restore a VM on another node \
                  first, run `holm vm evacuate NAME --confirm-node-off`"
                     .to_owned(),
             ),

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use holm_api::evacuation::{EvacuateVms, EvacuatedVms};
-use holm_api::vm::EvacuateVm;
+use holm_api::vm::{EvacuateVm, Power};
 use holm_api::{Availability, Code, Vm, VmListQuery, VmStatus};
 use hyper::Method;
 
@@ -45,7 +45,10 @@ pub async fn run(cx: &Context, typed: &Evacuate) -> Result<(), Error> {
     accepted.iter().for_each(|(_, vm)| warn(&vm.warnings));
     for (ticket, vm) in accepted {
         let Some(limit) = limit.filter(|_| vm.status == VmStatus::Build) else {
-            cx.output.done(&vm, &format!("VM {} is evacuated ({})", vm.full_name(), vm.status))?;
+            let (name, status) = (vm.full_name(), vm.status);
+            let is_held = vm.lost_disks.is_some() && vm.power == Power::Off;
+            let rest = if is_held { ", and stays off until you restore it or accept the loss" } else { "" };
+            cx.output.done(&vm, &format!("VM {name} is evacuated ({status}){rest}"))?;
             continue;
         };
         match wait::follow(cx, (vm, ticket), Goal::Running, limit.saturating_sub(start.elapsed())).await {

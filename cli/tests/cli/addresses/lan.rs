@@ -66,7 +66,7 @@ impl Lan {
             0,
             "holm alert policy set --delay 0s --group 0s; holm cluster policy set --autostart-wait 15s
              yes | head -c 65536 > guest.img; holm image import guest.img
-             holm vm create db --image guest --memory 64M --node n0",
+             holm vm create db --image guest --memory 64M --node n0 --disk-loss recreate",
         );
         Some(lan)
     }

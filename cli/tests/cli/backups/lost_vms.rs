@@ -32,7 +32,7 @@ fn assert_support_cannot_start(site: &Site, vm: &str) {
 fn site_restore_fails_until_no_vm_awaits_its_data() {
     let Some(mut site) = Site::new(1) else { return };
     site.use_directory();
-    site.create_vm("started");
+    site.create_vm("started --disk-loss recreate");
     site.create_vm("heir");
     site.create_vm("scratch --tag no-backup");
     let db = site.write("db", 2 << 20, 3 << 20);

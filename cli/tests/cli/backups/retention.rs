@@ -13,9 +13,12 @@ fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
     site.good("dev down");
     site.good("backup recover @/nas --to @/state");
     let _node = new_node(&mut site);
-    for line in
-        ["node remove n1 --confirm-node-off", "backup repository take-over nas", "vm start db --no-wait"]
-    {
+    for line in [
+        "node remove n1 --confirm-node-off",
+        "backup repository take-over nas",
+        "vm accept-loss db",
+        "vm start db --no-wait",
+    ] {
         site.good(line);
     }
     until_some("the VM has a node", || site.json("vm show db")["node_up"].as_bool().filter(|is_up| *is_up));

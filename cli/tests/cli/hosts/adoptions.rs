@@ -272,9 +272,9 @@ fn rollout_makes_no_blank_vm_whose_newer_backup_has_failed() {
 
     until_idle(&top);
     fs::rename(publisher.path("pack"), pack).unwrap();
+    top.good("--in-cell berlin vm accept-loss cache");
     top.good("--in-cell berlin vm start cache");
     top.good("--in-cell berlin backup check");
-    top.good("--in-cell berlin vm accept-loss cache");
     top.good("--in-cell berlin backup restore --all");
     let mut restored = vec![0; data.len()];
     root(&top, 2).read_exact_at(&mut restored, 1 << 20).unwrap();

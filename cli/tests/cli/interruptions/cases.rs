@@ -196,6 +196,7 @@ fn lose_n4(site: &Site) {
 
 fn failed_n4(site: &mut Site) {
     db_on_n4(site);
+    site.run(&["vm set db --disk-loss recreate"]);
     lose_n4(site);
 }
 

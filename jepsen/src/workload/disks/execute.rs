@@ -146,6 +146,12 @@ impl Session<'_> {
             match operation["state"].as_str() {
                 Some("running") | None => {}
                 Some("succeeded") => return Outcome::Ok(None),
+                // A VM has returned from the trash without a volume that is gone or in use.
+                Some("failed") if operation["result"]["message"].to_string().contains("because it lacks") => {
+                    let vm = operation["target"]["id"].as_str().unwrap_or_default();
+                    self.send(Request::post(format!("/v1/vms/{vm}/accept-loss"), &json!({}))).await;
+                    return Outcome::Ok(None);
+                }
                 Some(state) => return failure(state, operation["result"]["message"].to_string()),
             }
         }

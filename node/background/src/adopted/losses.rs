@@ -66,7 +66,9 @@ fn advice(state: &State, vm: &Vm) -> String {
     let name = vm_name(state, vm.id);
     match (lost_disks::awaits_restore(state, vm), lost_disks::unrestored(state, vm)) {
         (true, None) => {
-            format!("VM {name} has no backup. To start it with empty disks, run `holm vm start {name}`")
+            format!(
+                "VM {name} has no backup. To start it with empty disks, run `holm vm accept-loss {name}` and `holm vm start {name}`"
+            )
         }
         (true, Some(_)) => not_restored(&name),
         (false, _) => format!("VM {name} does not run. Check it with `holm vm show {name}`"),

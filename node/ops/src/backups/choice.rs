@@ -257,14 +257,19 @@ pub fn is_of_namesake(state: &State, vm: &Vm, backup: &Backup) -> bool {
     })
 }
 
-/// The best of `backups` that is of an earlier VM with the name of `vm`. None once the VM was restored from another.
-/// The VMs that it has replaced with a user's approval do not count.
+/// The best of `backups` that is of an earlier VM with the name of `vm`. None once the VM was restored from another,
+/// or is a copy with its own backup. The VMs that it has replaced with a user's approval do not count.
 pub fn of_earlier_vm<'a>(
     state: &State,
     vm: &Vm,
     backups: impl Iterator<Item = &'a Backup>,
 ) -> Option<&'a Backup> {
-    if restored_from(state, vm).next().is_some() {
+    // A VM that has got a used root disk was not created again with a blank one after an accident.
+    let root = state.vault.series.get(&holm_model::DiskId::from(vm.id)).filter(|it| it.is_restored).map(|it| it.id);
+    let has_root = |it: &Backup| it.vm() == Some(vm.id) && in_backup(it).first() == root.as_ref();
+    if restored_from(state, vm).next().is_some()
+        || root.is_some() && state.vault.catalog.values().any(has_root)
+    {
         return None;
     }
     let is_replaced = |it: &Backup| it.vm().is_some_and(|id| state.vault.replaced.get(&id) == Some(&vm.id));

@@ -288,9 +288,7 @@ pub fn result_message(state: &State, operation: &Operation, result: &OperationRe
             "has its restored disk",
             match (restore.created_vm, operation.is_committing) {
                 (true, _) => "had no data yet, and was deleted",
-                _ if restore.lost_disk => {
-                    "has lost its disk with its node. If you start it, it gets a new disk from its image"
-                }
+                _ if restore.lost_disk => "has lost its disk with its node",
                 (false, false) if operation.vm().is_some_and(|vm| state.vault.lost.contains_key(&vm)) => {
                     "still awaits its restore"
                 }

@@ -1,14 +1,12 @@
 //! Removes the settings of a new VM that this cluster does not offer, in one pass and item by item.
 //!
 //! This file looks up the names and checks the caller's rights. The rules are those of the trash, in [`Available`]. Security
-//! groups and bandwidth limits are never left out.
-
-use std::collections::BTreeSet;
+//! groups and bandwidth limits are never left out, and a network is never replaced. `hold.rs` keeps an incomplete VM off.
 
 use holm_api::settings::Setting;
 use holm_api::{Availability, Code, CreateVm, PortRequest};
 use holm_model::apply::{Available, PortSetting};
-use holm_model::network::DEFAULT_NETWORK;
+use holm_model::network::NetworkKind;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::scheduling::Scheduling;
 use holm_model::{Command, State, VmId, smbios, usb};
@@ -83,13 +81,16 @@ impl Fit<'_> {
         let kept = self.conflicts.keep(Setting::Network, ports.iter().map(|port| &port.network), |name| {
             known(state.find_usable_network(project, name), "networks", Kind::Network, name).map(drop)
         })?;
-        if !kept.is_empty() {
-            ports.retain(|port| kept.contains(&port.network));
-        } else if state.find_usable_network(project, DEFAULT_NETWORK).is_some() {
-            *ports = vec![on_default(ports)];
-        } else {
-            ports.clear();
+        let is_nat = |port: &PortRequest| {
+            let network = state.find_usable_network(project, &port.network);
+            network.map(|it| matches!(it.kind, NetworkKind::Nat { .. }))
+        };
+        // The first NAT network has the published ports, and they must not open on another one.
+        if ports.iter().map(is_nat).find(|it| *it != Some(false)) == Some(None) {
+            let cause = || Err(Failure::new(Code::UnknownReference, "its network may be the missing one"));
+            body.publish = self.conflicts.keep(Setting::PublishedPort, &body.publish, |_| cause())?;
         }
+        ports.retain(|port| kept.contains(&port.network));
         Ok(())
     }
 
@@ -248,17 +249,4 @@ fn explain_groups(failure: Failure, vm: &str) -> Failure {
         "create the group with `holm security-group create`, add its rules, and repeat the restore. A backup of a VM has only \
          the names of its groups",
     )
-}
-
-/// The interface of a VM that has lost all its networks. It has all their security groups and their lowest limits.
-fn on_default(lost: &[PortRequest]) -> PortRequest {
-    let groups: BTreeSet<&String> =
-        lost.iter().flat_map(|port| port.security_groups.iter().flatten()).collect();
-    PortRequest {
-        network: DEFAULT_NETWORK.to_owned(),
-        security_groups: (!groups.is_empty()).then(|| groups.into_iter().cloned().collect()),
-        ingress_bits_per_s: lost.iter().filter_map(|port| port.ingress_bits_per_s).min(),
-        egress_bits_per_s: lost.iter().filter_map(|port| port.egress_bits_per_s).min(),
-        ..PortRequest::default()
-    }
 }

@@ -5,7 +5,7 @@ use holm_model::vm::{Completion, PREDECESSORS_MAX, Restore, RestoreRequest, Vm, 
 use holm_model::{ImageId, State, VmId, lost_disks};
 
 use super::request::{Disks, Request};
-use super::{identity, selection, target, warnings};
+use super::{hold, identity, selection, target, warnings};
 use crate::backups::choice;
 use crate::vms::restore::shown_origin;
 use crate::{Failure, Result};
@@ -78,6 +78,13 @@ pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) 
         snapshot_schedule: None,
         stops_vm: options.stop && !is_empty && (vm.power.want == WantPower::On || vm.task_state.is_some()),
         notes: warnings::stored(notes),
+        hold: hold::storable(
+            state,
+            request,
+            (&vm.project, vm.id),
+            &images_of(vm),
+            hold::in_place(state, request, vm, &awaited, is_own),
+        )?,
         ..Completion::default()
     };
     Ok(request.stored(state, &awaited, completion))

@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::conflict::Conflict;
 use super::fit::{self, Fitted};
 use super::request::{Purpose, Request};
-use super::{identity, images, target, warnings};
+use super::{hold, identity, images, target, warnings};
 use crate::vms::{create, create_here};
 use crate::{Failure, Intent, Result};
 
@@ -31,7 +31,18 @@ pub fn plan(state: &State, intent: &Intent, request: &Request, notes: &mut Vec<S
     let (id, images) = ids(state, intent, request)?;
     let body = wanted(request, &images);
     create::check(&CreateVm { node: None, ..body.clone() })?;
-    let Fitted { mut body, conflicts, is_copy } = fit::settings(state, intent, request, id, body)?;
+    let (fitted, project) = (fit::settings(state, intent, request, id, body)?, intent.project.name());
+    let hold = match request.is_for_user() {
+        true => hold::storable(
+            state,
+            request,
+            (project, id),
+            &images,
+            hold::of_new_vm(state, request, project, id, &fitted),
+        )?,
+        false => Default::default(),
+    };
+    let Fitted { mut body, conflicts, is_copy } = fitted;
     let (origin, new_machine) = identity::for_new_vm(state, request, &body, is_copy);
     body.user_data.take_if(|_| origin.skips_user_data && !request.is_move());
     let (mut awaited, later) = (request.awaited(state, origin), request.later_settings(is_copy));
@@ -44,7 +55,8 @@ pub fn plan(state: &State, intent: &Intent, request: &Request, notes: &mut Vec<S
             differences(state, request, &body, &later).into_iter().chain(new_machine).chain(obstacle),
         );
     }
-    let stored = request.stored(state, &awaited, Completion { notes: warnings::stored(notes), ..later });
+    let stored =
+        request.stored(state, &awaited, Completion { notes: warnings::stored(notes), hold, ..later });
     body.restore = Some(awaited);
     let mut vm = create_here::template(state, &intent.project, id, &body.name, &body)?;
     (vm.guest.restore, vm.from_top) = (Some(Box::new(stored.clone())), request.is_move());
@@ -101,7 +113,7 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
     notes.extend(record.excluded_volumes.iter().map(|volume| {
         let is_original = |it: &&holm_model::volume::Volume| {
             it.no_backup
-                && it.serial() == volume.serial
+                && (&it.name, &it.serial()) == (&volume.name, &volume.serial)
                 && !it.is_lost()
                 && state.users_of_volume(it.id).next().is_none()
         };
@@ -122,11 +134,6 @@ fn differences(state: &State, request: &Request, body: &CreateVm, later: &Comple
     }));
     if record.protected && !later.protects {
         notes.push(format!("VM {name} is a copy, so it is not protected against deletion"));
-    }
-    for network in body.networks.iter().flatten().map(|port| &port.network) {
-        if record.vm.networks.iter().flatten().all(|saved| saved.network != *network) {
-            notes.push(format!("VM {name} is on the network `{network}` instead"));
-        }
     }
     if let Some(flavor) = state.find_flavor(&body.flavor) {
         let now = Settings::default().with_extra_specs(&flavor.extra_specs);

@@ -1,10 +1,11 @@
 //! The warnings that apply both to a new VM and to one that is restored in place.
 
 use holm_api::VmBackup;
-use holm_model::image::ImageKind;
+use holm_model::image::{Image, ImageKind};
 use holm_model::project::DEFAULT;
 use holm_model::trash::{Cause, Stage};
-use holm_model::{ImageId, Message, State, VmId};
+use holm_model::volume::{FileProblem, Volume};
+use holm_model::{ImageId, Message, State, VmId, holds};
 
 use super::images;
 use super::request::Request;
@@ -83,14 +84,15 @@ pub fn replaced_restore(state: &State, request: &Request, target: &Target<'_>) -
     })
 }
 
-/// The warning for a VM with these images that cannot start on its restored disks.
-pub fn boot_obstacle(state: &State, request: &Request, images: &[ImageId]) -> Option<String> {
+/// The image without which a VM with these `images` cannot start on its restored disks.
+pub fn lacking_image<'a>(state: &'a State, request: &Request, images: &[ImageId]) -> Option<&'a Image> {
     let images = images.iter().filter_map(|id| state.images.get(id));
     let mut needed = images.filter(|it| it.kind == ImageKind::Kernel || request.record.disk_bytes.is_none());
-    // Records with the same digest share one file.
-    let lost = needed
-        .find(|image| !state.images.values().any(|it| it.sha256 == image.sha256 && state.holds_image(it)))?;
-    let (vm, image) = (request.name(), &lost.name);
+    needed.find(|image| holds::lacks_file(state, image))
+}
+
+pub fn boot_obstacle(state: &State, request: &Request, images: &[ImageId]) -> Option<String> {
+    let (vm, image) = (request.name(), &lacking_image(state, request, images)?.name);
     Some(format!(
         "VM {vm} stays off, because it boots from image {image}, which no running node has. Import that image again, and then \
          run `holm vm start {vm}`"
@@ -125,19 +127,25 @@ pub fn of_volumes(state: &State, request: &Request, vm: VmId) -> Vec<String> {
         };
         let is_empty = volume.no_backup && (volume.file.lacks_data || volume.file.confirmed_gib == 0);
         let result = match &volume.file.problem {
-            Some(holm_model::volume::FileProblem::Missing) => {
-                "is still missing. `holm check` has the next step"
-            }
+            Some(FileProblem::Missing) => "is still missing. `holm check` has the next step",
             _ if is_empty => "is empty",
             _ => "is not changed",
         };
         format!("volume {} of VM {} {why}, and {result}", volume.name, vm.name)
     });
-    let is_left_out =
-        |serial: &str| state.volumes_of(&vm.project).any(|it| it.no_backup && it.serial() == serial);
+    // Copies of a volume have its serial number too, so only the name and the VM identify the original.
+    let is_left_out = |restored: &Volume| {
+        let is_of_source = |it: &Volume| {
+            saved.iter().any(|one| one.name == it.name && one.serial == restored.serial())
+                && state.users_of_volume(it.id).all(|user| user.id.0 == request.record.id)
+        };
+        state
+            .volumes_of(&vm.project)
+            .any(|it| it.no_backup && it.serial() == restored.serial() && is_of_source(it))
+    };
     let included = state.local_volumes_of(vm).map(|(volume, _)| volume);
-    let included = included
-        .filter(|it| restore.volumes.contains(&it.name) && !it.no_backup && is_left_out(&it.serial()));
+    let included =
+        included.filter(|it| restore.volumes.contains(&it.name) && !it.no_backup && is_left_out(it));
     let included = included.map(|volume| {
         format!(
             "unlike its original, volume {0} is included in backups and restores, so the original's last backup can expire. To change that, run `holm volume set {0} --backup off`",

@@ -12,7 +12,7 @@ use holm_model::image::ImageKind;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::version::Feature;
 use holm_model::vm::{Vm, WantPower};
-use holm_model::{Command, State, lost_disks};
+use holm_model::{Command, State, holds, lost_disks};
 use holm_node_base::app::{App, Shared};
 use holm_wording::Worded;
 
@@ -39,9 +39,10 @@ pub async fn accept(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     .await
 }
 
-/// Refuses an action that would hide the loss of the VM's data.
+/// Refuses an action that would hide the loss of the VM's data, or of another part.
 pub fn check_has_data(state: &State, vm: &Vm) -> Result<()> {
-    lost_disks::describe(state, vm).map_or(Ok(()), |loss| Err(Failure::new(Code::WrongState, loss.worded())))
+    let loss = lost_disks::describe(state, vm).or_else(|| holds::incompleteness(state, vm));
+    loss.map_or(Ok(()), |loss| Err(Failure::new(Code::WrongState, loss.worded())))
 }
 
 /// Enlarges the root disk of a lost VM for its own backup, which can be newer than the cluster state. Returns the warnings.

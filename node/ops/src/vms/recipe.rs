@@ -30,6 +30,10 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         is_on,
         // A restore knows this from the disk in the backup.
         has_booted: _,
+        // A restore finds its own obstacles.
+        hold: _,
+        // They follow below, with their names.
+        excluded_volumes: _,
     } = state.describe(vm);
     let seed = seed.map(|GuestSeed { ssh_keys, user_data, password_hash }| GuestSeed {
         ssh_keys,

@@ -3,6 +3,7 @@
 use holm_api::replication::COPIES;
 use holm_api::vm::Readiness;
 use holm_api::{Code, EvacuateVm, PatchVm};
+use holm_model::access::AccessRole;
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::{Command, command};
@@ -101,9 +102,14 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
     Ok(admitted)
 }
 
-/// Takes a VM from a node that is down, and places it again.
+/// Takes a VM from a node that is down, and places it again unless it must await its restore.
 pub async fn evacuate(app: &Shared, intent: &Intent, name: &str, body: &EvacuateVm) -> Result<Admitted> {
-    let (confirm_node_off, expected) = (body.confirm_node_off, intent.expected);
+    intent.require(AccessRole::Operator)?;
+    let confirm_node_off = body.confirm_node_off;
+    let expected = match confirm_node_off {
+        true => Box::pin(super::unsafe_starts::stop_for_evacuation(app, intent, name)).await?,
+        false => intent.expected,
+    };
     change(app, intent, name, &|vm| {
         Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
     })

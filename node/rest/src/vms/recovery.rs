@@ -42,8 +42,8 @@ async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) 
 
 /// Evacuate a VM from a node that is down.
 ///
-/// Use this only if you know that the machine is off. The VM is placed again, without its disk on that machine. The
-/// request is refused while the node is up.
+/// Use this only if you know that the machine is off. A VM that loses its root disk stays off and awaits its restore,
+/// unless its `disk_loss` is `recreate`. Any other VM is placed again. The request is refused while the node is up.
 #[documented(post, path = "/v1/vms/{vm}/evacuate", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = EvacuateVm,
@@ -55,9 +55,9 @@ async fn evacuate(State(app): State<Shared>, name: Named, change: Change<Evacuat
     render(&app, &intent, StatusCode::ACCEPTED, &before, admitted)
 }
 
-/// Give up the disks that a VM has lost.
+/// Give up the disks that a VM has lost, or the parts that it lacks after a restore.
 ///
-/// The VM then no longer awaits its restore. No backup is deleted.
+/// The VM then no longer awaits its restore, and you can start it. No backup is deleted.
 #[documented(post, path = "/v1/vms/{vm}/accept-loss", tag = "vms",
     params(("vm" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     responses((status = 200, body = Vm)))]

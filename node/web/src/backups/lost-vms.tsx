@@ -37,10 +37,14 @@ export function AcceptLossPanel({ vm }: { vm: Vm }): VNode {
       action="Give up the lost data"
       isDestructive
       command={vmCommand('vm accept-loss', vm)}
-      notice={`${fullName(vm)} no longer awaits a restore.`}
+      notice={`${fullName(vm)} can start without what it has lost.`}
       request={() => write('post', '/v1/vms/{vm}/accept-loss', { path: { vm: vm.id } })}
     >
-      <p>Holm stops reporting the loss, and a restore of all lost VMs skips {fullName(vm)}. No backup is deleted.</p>
+      {vm.lost_disks ? (
+        <p>Holm stops reporting the loss, and a restore of all lost VMs skips {fullName(vm)}. No backup is deleted.</p>
+      ) : (
+        <p>You can then start {fullName(vm)} without its missing parts, which may include its security groups.</p>
+      )}
     </ConfirmPanel>
   );
 }

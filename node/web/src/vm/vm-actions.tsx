@@ -73,7 +73,7 @@ const MORE: Action[] = [
     name: 'accept-loss',
     label: 'Give up lost data',
     Panel: AcceptLossPanel,
-    isOffered: (vm) => Boolean(vm.lost_disks),
+    isOffered: (vm) => Boolean(vm.lost_disks ?? vm.fault?.next_actions?.some(({ form }) => form === 'accept-loss')),
     isDestructive: true,
   },
   { name: 'rebuild', label: 'Rebuild', Panel: RebuildPanel, isDestructive: true },

@@ -50,13 +50,13 @@ export function EvacuatePanel({ node, vms: listedVms }: { node: string; vms: Vm[
       command={vms.map((vm) => vmCommand('vm evacuate', vm, { 'confirm-node-off': true })).join('\n')}
     >
       <p>
-        Holm starts {names(vms)} on other nodes, without waiting for {node}.
+        Holm takes {names(vms)} from {node}, without waiting for it.
       </p>
       {losing.length > 0 && (
         <Callout
           tone="bad"
-          title={`These VMs get a new root disk without their data: ${names(losing)}`}
-          text={`Their disks exist only on ${node}. To keep the data, repair that node, or restore a backup instead.`}
+          title={`These VMs lose their root disks: ${names(losing)}`}
+          text={`Their disks exist only on ${node}. To keep the data, repair that node instead. Unless its disk may be recreated, each VM stays off until you restore it or give its data up.`}
           actions={[BACKUPS]}
         />
       )}

@@ -2,6 +2,7 @@
 //! in use until the node has confirmed that the guest no longer has it.
 
 use crate::apply::context::{Cx, check_expected, not_found, wrong_state};
+use crate::apply::hold::release_for_volume;
 use crate::command::{AttachVolume, DetachVolume};
 use crate::records::vm::{AttachedVolume, Vm};
 use crate::records::volume::Volume;
@@ -39,6 +40,7 @@ impl Cx<'_> {
         self.admit(c.admitted)?;
         self.begin_hardware_change(&mut vm);
         vm.spec.volumes.push(volume.id);
+        release_for_volume(&mut vm, &volume.name);
         self.place_volumes_of(&vm);
         self.event(Kind::Vm, vm.id, &vm.name, "attaching", codes::of_volume(&volume.name));
         self.put_vm(vm);

@@ -13,9 +13,11 @@ use crate::records::operation::{CloneDisks, CopiedDisk, Job, OperationResult, So
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, serial};
 use crate::rules::actions::VmAction;
+use crate::rules::holds;
 use crate::values::codes;
 use crate::values::id::{ImageId, NodeId, SnapshotId, VmId, VolumeId};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     pub(super) fn clone_vm(&mut self, c: &CloneVm) -> Result<Outcome, Reason> {
@@ -71,6 +73,7 @@ impl Cx<'_> {
             disks.push(CopiedDisk { from: id, to: copy.into(), size_gib });
         }
         vm.clone_of = Some(source.id);
+        self.hold_clone(&mut vm, &source);
         let snapshot = snapshot.map(|Snapshot { id, name, .. }| SourceSnapshot { id, name });
         let job = CloneDisks { source: source.id, source_name: source.name, snapshot, disks };
         self.begin_operation(&mut vm, Work::Job(Job::Clone(job)));
@@ -153,7 +156,13 @@ impl Cx<'_> {
             }
             return;
         }
-        vm.clone_of = None;
+        let is_copy = vm.clone_of.take() != Some(vm.id);
+        if is_copy && vm.spec.size.disk_gib > 0 && self.supports(Feature::IncompleteVms) {
+            self.begin_series(vm.id.into(), true);
+        }
+        if holds::obstacle(self.state, vm).is_some() {
+            vm.power.want = WantPower::Off;
+        }
         // A VM in BUILD that fails to start is moved to another node, without its disks.
         vm.status = VmStatus::Shutoff;
         if vm.recovery.vacate.is_none() {

@@ -93,6 +93,9 @@ impl Cx<'_> {
             name: _,
             is_on: _,
             has_booted: _,
+            // The caller decides whether the VM must stay off.
+            hold: _,
+            excluded_volumes: _,
         } = wanted;
         let VmSpec {
             flavor,

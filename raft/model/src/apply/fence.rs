@@ -7,6 +7,7 @@ use crate::records::node::{Fence, Node};
 use crate::records::vm::{DiskLoss, Fault, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::actions::VmAction;
 use crate::rules::feasible::may_be_fenced;
+use crate::rules::lost_disks::must_stay_off;
 use crate::rules::required_node::required_node;
 use crate::values::codes;
 use crate::values::id::VmId;
@@ -152,6 +153,9 @@ impl Cx<'_> {
         vm.fault = Some(Fault { message: self.stored(message.clone()), node: Some(node.id), at: self.at });
         if vm.spec.node == Some(node.id) {
             vm.spec.node = None;
+        }
+        if self.supports(Feature::AwaitedLosses) && must_stay_off(self.state, &vm) {
+            vm.power.want = WantPower::Off;
         }
         if vm.power.want == WantPower::On || vm.keeps_disks() {
             self.wait_for_another(&mut vm, &message);

@@ -8,6 +8,7 @@ use crate::records::operation::{
 };
 use crate::records::vm::{StopMode, TaskState, Vm, WantPower};
 use crate::rules::guests::stop_timeout_s;
+use crate::rules::holds;
 use crate::values::id::{NodeId, OperationId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -94,14 +95,15 @@ impl Cx<'_> {
     /// Ends a job or a migration whose VM still has its node, and stores the VM.
     pub(super) fn end_job(&mut self, operation: &Operation, result: OperationResult) {
         let mut vm = self.target_vm(operation);
+        // A hold keeps a new VM off when its disks arrive.
+        let was_on = vm.power.want == WantPower::On;
         if let Some(job @ Job::RestoreTrash(_)) = operation.job()
             && result == OperationResult::Succeeded
             && self.supports(Feature::AbandonedRestores)
         {
             vm.operation = None;
             self.record_job_result(&mut vm, job, &result);
-            let starts = operation.starts_vm || vm.power.want == WantPower::On;
-            self.start_restored_vm(&mut vm, operation, starts);
+            self.start_restored_vm(&mut vm, operation, operation.starts_vm || was_on);
             return self.put_vm(vm);
         }
         let is_useless = !result.may_have_succeeded() && operation.job().is_some_and(Job::creates_vm);
@@ -122,7 +124,8 @@ impl Cx<'_> {
             self.event(Kind::Vm, vm.id, &vm.name, "starting", "");
         }
         if vm.power.want == WantPower::Off {
-            self.end_last_step(&mut vm, Ok(()));
+            let obstacle = holds::obstacle(self.state, &vm).filter(|_| was_on);
+            self.end_last_step(&mut vm, obstacle.map_or(Ok(()), Err));
         }
         let id = vm.id;
         self.put_vm(vm);
@@ -193,6 +196,9 @@ impl Cx<'_> {
             Job::RestoreTrash(job) => {
                 if *result == OperationResult::Succeeded {
                     self.end_loss_from_trash(vm.id, job);
+                }
+                if job.creates_vm {
+                    self.hold_after_trash(vm, job.item);
                 }
                 self.end_trash_job(vm, job, result);
             }

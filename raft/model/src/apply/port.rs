@@ -54,6 +54,7 @@ impl Cx<'_> {
             self.begin_hardware_change(&mut vm);
         }
         vm.spec.scheduling.network_needs = self.state.network_needs(&ports);
+        self.release_for_ports(&mut vm, &ports);
         self.give_ports(vm.id, ports);
         self.event(Kind::Vm, vm.id, &vm.name, "networks changed", "");
         self.put_vm(vm);

@@ -61,6 +61,7 @@ impl Cx<'_> {
         origin.instance_id = Some(VmId(Operation::id_for(vm.id.0, self.revision).0));
         origin.skips_user_data = false;
         vm.restored = None;
+        vm.recovery.hold.originals.clear();
         self.event(Kind::Vm, vm.id, &vm.name, "rebuilt", codes::with_image(&job.image_name));
     }
 }

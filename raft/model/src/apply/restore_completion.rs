@@ -2,6 +2,7 @@
 //!
 //! ```text
 //!   disks arrive ─► settings ─┬─ the VM stays off ────────────────────────────────────► succeeded
+//!                             ├─ a hold keeps it off ─────────────────────────────────► incomplete
 //!                             └─ start ─┬─ its node reports it running ───────────────► succeeded
 //!                                       └─ refused, failed, stopped or cancelled ─────► incomplete
 //! ```
@@ -12,10 +13,12 @@
 
 use crate::apply::context::{Cx, wrong_state};
 use crate::apply::disk_snapshot::check_range;
+use crate::apply::hold::check_hold;
 use crate::records::disk_snapshot::{EVERY_S, KEEP, MAX_PAUSE_S, ScheduleSettings, SnapshotSchedule};
 use crate::records::operation::{End, Operation, OperationResult, Work};
-use crate::records::vm::{Completion, ObservedState, TaskState, Vm, VmStatus, WantPower};
+use crate::records::vm::{Completion, MissingPart, ObservedState, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::actions::VmAction;
+use crate::rules::holds;
 use crate::rules::names::qualified_name;
 use crate::values::codes;
 use crate::values::id::{OperationId, Revision};
@@ -29,6 +32,14 @@ impl Cx<'_> {
         let Some((restore, completion)) = operation.restore().zip(operation.completion()) else { return };
         (vm.operation, vm.restored) = (None, None);
         vm.metadata.protected |= completion.protects;
+        if self.supports(Feature::IncompleteVms) {
+            let hold = &mut vm.recovery.hold;
+            hold.missing.retain(|part| !matches!(part, MissingPart::VolumeData(_) | MissingPart::Image(_)));
+            hold.missing.extend_from_slice(&completion.hold.missing);
+            if !completion.hold.originals.is_empty() {
+                hold.originals.clone_from(&completion.hold.originals);
+            }
+        }
         if let Some(ScheduleSettings { every_s, keep, max_pause_s }) = completion.snapshot_schedule
             && vm.snapshots.schedule.is_none()
         {
@@ -43,6 +54,12 @@ impl Cx<'_> {
     pub(super) fn start_restored_vm(&mut self, vm: &mut Vm, operation: &Operation, starts: bool) {
         vm.recovery.starts_for = Some(operation.id);
         self.change_operation(operation.id).starts_vm = false;
+        let obstacle =
+            if starts { holds::obstacle(self.state, vm) } else { holds::incompleteness(self.state, vm) };
+        if let Some(cause) = obstacle {
+            return self
+                .end_wait(vm, OperationResult::Incomplete { remains: codes::restored_vm_held(&cause) });
+        }
         if !starts {
             return self.end_wait(vm, OperationResult::Succeeded);
         }
@@ -79,6 +96,10 @@ impl Cx<'_> {
 
     /// Ends the restore that waits for `vm` as soon as its result is known. Every change of a VM passes through here.
     pub(super) fn follow_restored_vm(&mut self, vm: &mut Vm) {
+        if vm.power.want == WantPower::On {
+            // A later outage of the nodes with that image has nothing to do with the restore.
+            vm.recovery.hold.missing.retain(|part| !matches!(part, MissingPart::Image(_)));
+        }
         let Some(operation) = vm.recovery.starts_for.and_then(|id| self.state.operations.get(&id)) else {
             return;
         };
@@ -187,6 +208,7 @@ fn cause_of(reason: &Reason) -> Message {
 }
 
 pub(super) fn check_completion(completion: &Completion) -> Result<(), Reason> {
+    check_hold(&completion.hold)?;
     let Some(schedule) = completion.snapshot_schedule else { return Ok(()) };
     check_range("snapshot_schedule.every_s", schedule.every_s, &EVERY_S)?;
     check_range("snapshot_schedule.keep", schedule.keep, &KEEP)?;

@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 use crate::records::disk_snapshot::ScheduleSettings;
 use crate::records::guest::GuestSeed;
 use crate::records::port::Port;
-use crate::records::vm::{Origin, VmMetadata, VmSpec};
+use crate::records::vm::{Hold, Origin, VmMetadata, VmSpec};
 use crate::values::defaults::is_default;
-use crate::values::id::VmId;
+use crate::values::id::{VmId, VolumeId};
 
 /// The data that is needed to create a VM again. The records that it refers to may have been deleted since.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,6 +35,11 @@ pub struct VmDescription {
     /// Whether the disks may already contain the results of the user data.
     #[serde(default, skip_serializing_if = "is_default")]
     pub has_booted: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hold: Hold,
+    /// The volumes that are left out of backups. It needs `Feature::IncompleteVms`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub excluded_volumes: Vec<VolumeId>,
 }
 
 impl VmDescription {

@@ -19,6 +19,7 @@
 mod decision;
 mod guest_limits;
 mod hardware;
+mod hold;
 mod lost_data;
 mod metadata;
 mod observed;
@@ -50,6 +51,7 @@ use crate::values::resources::Resources;
 pub use self::decision::{Decision, HostReason, RUNNERS_UP_MAX, Reservation, Score};
 pub use self::guest_limits::{DISK_BYTES_PER_S, DISK_IOPS, GuestLimits};
 pub use self::hardware::{AttachedVolume, GuestProfile, Hardware, Obstacle, PendingHardware};
+pub use self::hold::{Hold, MissingPart};
 pub use self::lost_data::{LostData, LostRange};
 pub use self::metadata::{DESCRIPTION_MAX, TAG_MAX, TAGS_MAX, VmMetadata, check_tag};
 pub use self::observed::{Observed, ObservedState};

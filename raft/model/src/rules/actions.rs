@@ -9,8 +9,9 @@ pub use self::phase::VmPhase;
 pub use self::table::{Row, TABLE, VmAction};
 use crate::records::vm::{TaskState, Vm, VmStatus, WantPower};
 use crate::rules::disk_faults::{obstacle_to_copy, obstacle_to_start, unrecognised_storage};
+use crate::rules::holds;
 use crate::rules::hypervisors::stranded;
-use crate::rules::lost_disks::{is_empty, needs_node};
+use crate::rules::lost_disks::{self, is_empty, needs_node};
 use crate::rules::names::qualified_name;
 use crate::rules::screen::{Drive, eject_first, has_iso_disk};
 use crate::state::replicated::State;
@@ -66,6 +67,8 @@ pub enum Requirement {
     NoUnfinishedClone,
     /// No disk that the guest needs is missing.
     DisksPresent,
+    /// The VM neither awaits its restore nor has a hold.
+    NotHeld,
     /// The files of all disks are as their records describe them.
     DisksMatch,
     /// The VM's node has the file system that it expects.
@@ -120,6 +123,7 @@ impl Requirement {
             Self::VolumesFilled => state.local_volumes_of(vm).all(|(volume, _)| volume.file.image.is_none()),
             Self::NoUnfinishedClone => state.cloning_of(vm).is_none(),
             Self::DisksPresent => obstacle_to_start(state, vm).is_none(),
+            Self::NotHeld => hold(state, vm).is_none(),
             Self::StorageRecognised => unrecognised_storage(state, vm).is_none(),
             Self::DisksMatch => obstacle_to_copy(state, vm).is_none(),
             Self::InCell => state.top.is_some(),
@@ -144,6 +148,7 @@ impl Requirement {
                 codes::vm_being_cloned(&name, &copy.target.name, &copy.id)
             }
             Self::DisksPresent => obstacle_to_start(state, vm).unwrap_or_default(),
+            Self::NotHeld => hold(state, vm).unwrap_or_default(),
             Self::StorageRecognised => unrecognised_storage(state, vm).unwrap_or_default(),
             Self::DisksMatch => obstacle_to_copy(state, vm).unwrap_or_default(),
             Self::InCell => codes::vm_not_in_a_cell(&name),
@@ -153,6 +158,11 @@ impl Requirement {
             Self::NoIso | Self::NoIsoDisk => codes::vm_has_iso(&name),
         }
     }
+}
+
+fn hold(state: &State, vm: &Vm) -> Option<Message> {
+    let loss = lost_disks::obstacle(state, vm).filter(|_| state.supports(Feature::AwaitedLosses));
+    loss.or_else(|| holds::obstacle(state, vm))
 }
 
 impl Row {

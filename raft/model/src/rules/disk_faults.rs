@@ -9,6 +9,7 @@ use crate::records::vm::{DiskLoss, Fault, Vm, VmStatus, WantPower};
 use crate::records::volume::{FileProblem, Volume};
 use crate::rules::disk_series::last_with;
 use crate::rules::fitness::impairment;
+use crate::rules::holds;
 use crate::rules::lost_disks::{advice, advice_for_volume};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
@@ -79,9 +80,10 @@ pub fn missing_disks(state: &State, vm: &Vm) -> Vec<Message> {
 /// The fault to show for `vm`. A missing volume and a fault of the node are not in the VM's own record.
 pub fn shown_fault(state: &State, vm: &Vm) -> Option<Fault> {
     let node = vm.claim.as_ref().map(|claim| claim.node);
+    let hold = || holds::obstacle(state, vm).filter(|_| !vm.should_run());
     vm.fault.clone().or_else(|| {
         Some(Fault {
-            message: missing_volume(state, vm).or_else(|| impairment(state, vm))?,
+            message: missing_volume(state, vm).or_else(hold).or_else(|| impairment(state, vm))?,
             node,
             at: vm.updated_at,
         })

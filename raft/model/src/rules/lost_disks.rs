@@ -2,7 +2,7 @@
 
 use crate::records::backup::{Backup, SiteEnd};
 use crate::records::operation::OperationState;
-use crate::records::vm::{Vm, VmStatus, WantPower};
+use crate::records::vm::{DiskLoss, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, choice_of};
 use crate::rules::backups::{is_backup_of, newest, newest_of_each};
 use crate::rules::disk_series::{in_backup, is_displaced, last_with, of_disk};
@@ -113,6 +113,18 @@ pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
         None if stays_empty(state, vm) => codes::lost_vm_empty(&name, &advice(state, vm)),
         None => codes::lost_vm_new_disk(&name, &advice(state, vm)),
     })
+}
+
+/// Whether a start would give the VM empty disks in place of lost data. `recreate` permits that only for the root disk.
+pub fn must_stay_off(state: &State, vm: &Vm) -> bool {
+    let needs_root = vm.spec.size.disk_gib > 0 && vm.spec.policies.disk_loss != DiskLoss::Recreate;
+    state.vault.lost.get(&vm.id).is_some_and(|loss| loss.had_data && !loss.has_new_disk)
+        && (needs_root || state.local_volumes_of(vm).any(|(it, _)| it.file.lacks_data && !it.no_backup))
+}
+
+/// The refusal of a start of a VM that [must stay off](must_stay_off). An unfinished restore has its own.
+pub fn obstacle(state: &State, vm: &Vm) -> Option<Message> {
+    (must_stay_off(state, vm) && state.awaited_restore(vm).is_none()).then(|| describe(state, vm))?
 }
 
 /// The problem of a lost VM that a backup can solve.

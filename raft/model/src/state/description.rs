@@ -4,6 +4,7 @@ use crate::records::description::VmDescription;
 use crate::records::disk_snapshot::VmSnapshots;
 use crate::records::vm::{Origin, Power, Vm, WantPower};
 use crate::state::replicated::State;
+use crate::values::version::Feature;
 
 impl State {
     /// The settings of `vm`. Add a new field of [`Vm`] to the description if a user chooses its value and expects to keep it.
@@ -15,6 +16,7 @@ impl State {
             spec,
             metadata,
             origin,
+            recovery,
             power: Power { want, run, stop: _ },
             snapshots: VmSnapshots { schedule, ids: _, last_number: _ },
             // The status of the guest.
@@ -41,7 +43,6 @@ impl State {
             reserved: _,
             decision: _,
             waiting_since: _,
-            recovery: _,
             mirror: _,
             from_top: _,
             // Unfinished work.
@@ -55,6 +56,8 @@ impl State {
             updated_at: _,
             revision: _,
         } = vm;
+        let excluded =
+            self.local_volumes_of(vm).filter(|(it, _)| it.no_backup && self.supports(Feature::IncompleteVms));
         VmDescription {
             id: *id,
             project: project.clone(),
@@ -67,6 +70,8 @@ impl State {
             origin: origin.as_deref().cloned().unwrap_or_default(),
             is_on: *want == WantPower::On || vm.recovery.retry_at.is_some(),
             has_booted: *run > 0 || origin.as_deref().is_some_and(|origin| !self.is_mere_succession(origin)),
+            hold: recovery.hold.clone(),
+            excluded_volumes: excluded.map(|(volume, _)| volume.id).collect(),
         }
     }
 

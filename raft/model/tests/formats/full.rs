@@ -330,6 +330,7 @@ pub fn full() -> State {
         retry_at: None,
         failed_starts: 0,
         left_fault_at: None,
+        hold: Default::default(),
         was_real: false,
         failing_over: true,
         lost_host: Some("drain".into()),

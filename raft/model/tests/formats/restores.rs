@@ -173,6 +173,29 @@ fn avoided_nodes_need_version_9_and_are_written_unchanged() {
 }
 
 #[test]
+fn hold_needs_version_11_and_is_written_unchanged() {
+    use holm_model::vm::{Hold, MissingPart};
+
+    let missing = vec![
+        MissingPart::Network { name: "front".into(), is_filtered: true },
+        MissingPart::Interface { mac: holm_model::port::Mac([2, 0, 0, 0, 0, 1]), is_filtered: false },
+        MissingPart::SecurityGroup(holm_model::NetworkId(uuid(72))),
+        MissingPart::ServerGroup,
+        MissingPart::Volume("nas".into()),
+        MissingPart::DeletedVolume,
+        MissingPart::VolumeData(holm_model::VolumeId(uuid(73))),
+        MissingPart::Image(holm_model::ImageId(uuid(74))),
+    ];
+    let completion =
+        Some(Completion { hold: Hold { missing, originals: vec![vm()] }, ..Completion::default() });
+    let command = create(RestoreRequest { completion, ..request() });
+    assert_eq!(command.needs_version(), 11);
+    let entry = Entry { rules: 12, ..entry(command) };
+    let committed = committed("entry-CreateVm-restore-hold.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
 fn restore_of_chosen_disks_needs_version_10_and_is_written_unchanged() {
     let request = RestoreRequest { positions: Some(Vec::new()), ..request() };
     let command = Command::BeginRestore(BeginRestore { vm: vm(), request, expected: None });

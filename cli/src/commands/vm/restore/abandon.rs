@@ -42,9 +42,8 @@ pub async fn run(cx: &Context, name: &str) -> Result<(), Error> {
     }
     let vm: Vm = cx.client.get(&format!("/v1/vms/{}", vm.id)).await?;
     let outcome = match restore.lost_disk {
-        true => {
-            "has lost its disk with its node. If you start it, it gets a new disk from its image".to_owned()
-        }
+        true => format!("has lost its disk with its node. `holm vm show {name}` has the next step"),
+        false if vm.lost_disks.is_some() => "still awaits its restore".to_owned(),
         false if vm.power == Power::On => "starts again on its previous disks".to_owned(),
         false => format!("is {}, and can be started again", vm.status),
     };

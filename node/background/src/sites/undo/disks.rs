@@ -2,9 +2,9 @@
 
 use holm_api::{Code, StopVm};
 use holm_model::command::SiteReport;
-use holm_model::operation::OperationResult;
+use holm_model::operation::{Operation, OperationResult};
 use holm_model::vm::{VmStatus, WantPower};
-use holm_model::{NodeId, Outcome, State};
+use holm_model::{NodeId, Outcome, State, holds};
 use holm_node_ops::admission::perform_admitted;
 use holm_node_ops::operations::result_message;
 use holm_node_ops::restores::space::check_trash;
@@ -104,10 +104,17 @@ impl Application<'_> {
         let state = self.state();
         // If the result is no longer recorded, the next plan shows it.
         match state.operations.get(&id).and_then(|it| Some((it, &it.end.as_ref()?.result))) {
+            // Later steps give the VM the networks, groups and volumes that the undo has created again.
+            Some((operation, OperationResult::Incomplete { .. })) if lacks_parts(&state, operation) => Ok(()),
             Some((operation, result)) if *result != OperationResult::Succeeded => {
                 Err(Failure::new(Code::WrongState, result_message(&state, operation, result)))
             }
             _ => Ok(()),
         }
     }
+}
+
+fn lacks_parts(state: &State, operation: &Operation) -> bool {
+    let vm = operation.vm().and_then(|id| state.vms.get(&id));
+    vm.is_some_and(|vm| holds::incompleteness(state, vm).is_some())
 }

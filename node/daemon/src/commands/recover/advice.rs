@@ -206,7 +206,7 @@ pub fn next_steps(
         "The cluster keeps the records of {lost}, including the VMs. {} a host that returns, run `{} \
          --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then restore \
          its VMs before you start them, with `holm backup restore --all` or, from files, `holm vm restore`. If a VM has no \
-         backup, `holm vm start VM` starts it on another node with a new disk. `holm check` lists the remaining steps.",
+         backup, `holm vm accept-loss VM` lets it start on another node with a new disk. `holm check` lists the remaining steps.",
         place.1,
         command.on("NAME")
     );

@@ -91,10 +91,14 @@ impl Cx<'_> {
     }
 
     pub(super) fn accept_loss(&mut self, id: VmId, expected: Option<Revision>) -> Result<Outcome, Reason> {
-        let vm = self.vm(id)?;
+        let mut vm = self.vm(id)?;
         check_expected(expected, vm.revision)?;
+        // A user who gives up the disks has not been shown the missing parts yet.
         if self.state.vault.lost.remove(&id).is_some() {
             self.event(Kind::Vm, id, &vm.name, "loss-accepted", "");
+            self.put_vm(vm);
+        } else if !std::mem::take(&mut vm.recovery.hold.missing).is_empty() {
+            self.event(Kind::Vm, id, &vm.name, "changed", codes::missing_parts_accepted());
             self.put_vm(vm);
         }
         Ok(Outcome::Vm(id))

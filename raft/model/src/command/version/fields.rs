@@ -238,6 +238,7 @@ impl Needs {
         self.add(Feature::RestoreCompletion, request.unattended.is_some_and(|it| it.salvages));
         self.add(Feature::RestoreReaders, request.avoids_nodes());
         self.add(Feature::ChosenDisks, request.positions.is_some());
+        self.add(Feature::IncompleteVms, request.completion.as_ref().is_some_and(|it| !is_default(&it.hold)));
     }
 
     fn backups(&mut self, change: &BackupChange) {

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::records::vm::hold::Hold;
 use crate::records::vm::power::StopMode;
 use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, OperationId, Revision, Timestamp};
@@ -66,6 +67,9 @@ pub struct Recovery {
     /// When the VM was last ordered to leave a node on which it could not work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_fault_at: Option<Timestamp>,
+    /// It needs `Feature::IncompleteVms`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub hold: Hold,
 }
 
 impl Recovery {

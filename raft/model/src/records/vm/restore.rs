@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{GuestProfile, LostData, Power, Vm, WantPower};
+use super::{GuestProfile, Hold, LostData, Power, Vm, WantPower};
 use crate::records::disk_snapshot::ScheduleSettings;
 use crate::values::defaults::is_default;
 use crate::values::id::{NodeId, OperationId, VmId};
@@ -94,6 +94,9 @@ pub struct Completion {
     /// The nodes that cannot read the repository, with the causes. The VM is not placed there. It needs `Feature::RestoreReaders`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub avoided: BTreeMap<NodeId, Message>,
+    /// The VM gets it with its disks. It needs `Feature::IncompleteVms`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub hold: Hold,
 }
 
 /// The options of the node that reads a repository. It applies the settings only if the restore has no [`Completion`].

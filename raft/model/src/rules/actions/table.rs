@@ -6,7 +6,7 @@ use super::Condition::{
 };
 use super::Requirement::{
     self, DiskUnprotected, DisksMatch, DisksPresent, InCell, InRescue, NoIso, NoIsoDisk, NoUnfinishedClone,
-    NodeDown, StorageRecognised, Unprotected, UnprotectedOrEmpty, VolumesFilled,
+    NodeDown, NotHeld, StorageRecognised, Unprotected, UnprotectedOrEmpty, VolumesFilled,
 };
 use super::VmPhase::{
     self, Building, Copying, Deleting, Failed, Leaving, Migrating, Paused, Replacing, Rescued, Restoring,
@@ -69,7 +69,7 @@ pub const TABLE: &[Row] = &[
         name: "start",
         phases: &[Unplaced, Stopping, Stopped, Rescued],
         conditional: &[(Waiting, CanRetry), (Building, Off), (Failed, Off)],
-        requires: &[StorageRecognised, DisksPresent],
+        requires: &[StorageRecognised, DisksPresent, NotHeld],
     },
     Row {
         action: VmAction::Stop,
@@ -250,7 +250,7 @@ pub const TABLE: &[Row] = &[
         name: "rescue",
         phases: &[Running, Paused, Stopped],
         conditional: &[(Failed, Off)],
-        requires: &[StorageRecognised, DisksPresent],
+        requires: &[StorageRecognised, DisksPresent, NotHeld],
     },
     Row {
         action: VmAction::Unrescue,

@@ -56,6 +56,9 @@ fn only_a_finished_restore_ends_the_loss() {
 fn new_disk_fails_a_site_restore_until_the_loss_is_accepted() {
     let mut cluster = Cluster::with_vm(None);
     cluster.evacuate();
+    assert_eq!(cluster.vm().power.want, WantPower::Off);
+    cluster.0.vms.get_mut(&VM).unwrap().spec.policies.disk_loss = holm_model::vm::DiskLoss::Recreate;
+    cluster.done(power(WantPower::On));
     cluster.place_again(ObservedState::Running);
     cluster.done(power(WantPower::Off));
     assert_eq!(cluster.awaits_and_is_empty(), (true, false));

@@ -20,4 +20,24 @@ codes! {
     copy_without_placement();
     copy_without_published_port(port);
     copy_without_extra_address(address);
+    vm_incomplete(vm, parts, advice);
+    vm_has_identity_of(vm, original);
+    restored_vm_held(cause);
+    missing_parts_accepted();
+    its_network(network);
+    its_interface(mac);
+    its_security_group(network);
+    its_server_group();
+    its_volume(volume);
+    its_deleted_volume();
+    its_volume_data(volume);
+    its_image_file(image);
+    advice_attach_network(vm, network);
+    advice_attach_interface(vm, mac);
+    advice_set_security_groups(vm, network);
+    advice_server_group();
+    advice_attach_volume(vm, volume);
+    advice_attach_deleted_volume(vm);
+    advice_volume_data(vm);
+    advice_import_boot_image(vm);
 }
