@@ -23,7 +23,7 @@ pub enum Verb {
     /// Manage the schedules that make backups, check them and drill their restore.
     #[command(subcommand)]
     Schedule(schedule::Verb),
-    /// Back up VMs now. These backups stay until you delete them.
+    /// Back up VMs or detached volumes now. These backups stay until you delete them.
     Create(Create),
     /// List the backups, newest first.
     List(List),
@@ -34,7 +34,7 @@ pub enum Verb {
     },
     /// Show the latest backup and the latest successful drill of each VM.
     Status(ListOfProject),
-    /// Restore a VM, or all VMs that the cluster has lost.
+    /// Restore a VM or a detached volume, or all that the cluster has lost.
     Restore(Restore),
     /// Read one file from a backup of a guest with ext4, or list a directory.
     Extract(Extract),
@@ -91,10 +91,10 @@ pub struct OnRepository {
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("which").required(true).args(["vms", "all"])))]
 pub struct Create {
-    /// The names or ids of the VMs.
+    /// The names or ids of the VMs. For a detached volume, write `volume:NAME`.
     #[arg(value_name = "VM")]
     pub vms: Vec<String>,
-    /// Back up the VMs of all projects, and the cluster state.
+    /// Back up the VMs and detached volumes of all projects, and the cluster state.
     #[arg(long)]
     pub all: bool,
     /// The maximum time for which a guest is paused if its node's file system cannot clone the disk [default: 60s].
@@ -106,7 +106,7 @@ pub struct Create {
 
 #[derive(Debug, Args)]
 pub struct List {
-    /// List only the backups of this VM, which may have been deleted.
+    /// List only the backups of this VM, which may have been deleted. For a detached volume, write `volume:NAME`.
     #[arg(long)]
     pub vm: Option<String>,
     /// List only the backups in this repository.

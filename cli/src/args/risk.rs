@@ -7,11 +7,11 @@ use super::project::ListOfProject;
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
-    /// List for each VM whether it would return by itself, and how much data it would lose.
+    /// List for each VM whether it would return by itself, and how much data it would lose. Also lists detached volumes.
     List(ListOfProject),
     /// Show the risks of one VM, with their causes and next steps.
     Show {
-        /// The name or id of the VM.
+        /// The name or id of the VM. For a detached volume, write `volume:NAME`.
         vm: String,
     },
     /// Accept the present risks of a VM. The acceptance lapses if a risk becomes worse.

@@ -13,10 +13,11 @@ pub struct Backup {
     /// The names or ids of the VMs.
     #[arg(value_name = "VM")]
     pub vms: Vec<String>,
-    /// Back up all VMs of the project.
+    /// Back up all VMs that you can see, or those of the project in --project. Fails if a detached volume has data, unless
+    /// it is left out of backups.
     #[arg(long)]
     pub all: bool,
-    /// With --all, back up the VMs of all projects.
+    /// With --all, back up the VMs of all projects, even with --project.
     #[arg(long, requires = "all")]
     pub all_projects: bool,
     /// The destination, which is a directory on this machine or `s3://BUCKET/FOLDER`. For S3, set the store's address

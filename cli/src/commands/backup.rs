@@ -90,8 +90,9 @@ async fn list(cx: &Context, List { vm, repository, all_projects, deleted }: List
     let query = BackupListQuery { vm, repository, all_projects, deleted, ..BackupListQuery::default() };
     let mut backups: Vec<Backup> = cx.client.list("/v1/backups", &query).await?;
     for backup in backups.iter_mut().filter(|_| all_projects && cx.output.format == Format::Table) {
-        backup.vm =
-            backup.project.as_ref().zip(backup.vm.as_ref()).map(|(project, vm)| name_among_all(project, vm));
+        for name in backup.vm.iter_mut().chain(&mut backup.volume) {
+            *name = name_among_all(backup.project.as_deref().unwrap_or_default(), name);
+        }
     }
     cx.output.list(&backups)
 }

@@ -59,6 +59,7 @@ kinds! {
     SiteApplication "site-application";
     Rollout "rollout";
     SiteRestore "site-restore";
+    VolumeRestore "volume-restore";
     Download "download";
     Upgrade "upgrade";
     Adoption "adoption";

@@ -7,12 +7,15 @@ use uuid::Uuid;
 
 use crate::time::Timestamp;
 
-/// The risks of one VM.
+/// The risks of one VM, or of a volume that no VM has.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct VmRisk {
     pub id: Uuid,
     pub name: String,
     pub project: String,
+    /// Whether this is a detached volume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_volume: bool,
     /// The worst status of its losses.
     pub status: RiskStatus,
     /// The loss of its node, of its disk and of the site, in this order.

@@ -14,6 +14,7 @@ mod schedule;
 mod site;
 mod snapshot;
 mod turn;
+mod volume_restore;
 
 use std::time::Duration;
 
@@ -87,6 +88,7 @@ async fn take_turn(app: Shared, images: Images, operation: OperationId) -> Attem
         Task::Prune => maintenance::prune(&turn).boxed(),
         Task::Scan { writer } => scan::run(&turn, writer).boxed(),
         Task::Drill(task) => drill::run(&turn, task).boxed(),
+        Task::RestoreVolume(task) => volume_restore::run(&turn, *task).boxed(),
     };
     turn.perform(work).await;
     Ok(())

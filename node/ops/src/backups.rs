@@ -11,6 +11,7 @@ pub mod repositories;
 pub mod schedules;
 pub mod site;
 pub mod store;
+pub mod volumes;
 
 use holm_api::Code;
 use holm_model::backup::{Repository, Task};

@@ -5,19 +5,22 @@ use std::time::Duration;
 
 use holm_api::risk::{AcceptRisk, LossRisk, RevokeRisk, RiskAcceptance, RiskStatus, VmReturn, VmRisk};
 use holm_api::{Code, text};
-use holm_model::accepted_risk::{DataAtRisk, LossKind};
+use holm_model::accepted_risk::{AcceptedRisk, DataAtRisk, LossKind};
 use holm_model::access::AccessRole;
 use holm_model::cell_vm::CellVm;
 use holm_model::command::RiskChange;
 use holm_model::names::qualified_name;
 use holm_model::risk::{acceptance, has_lapsed};
+use holm_model::version::Feature;
 use holm_model::vm::{RestartPolicy, Vm};
+use holm_model::volume::Volume;
 use holm_model::{Command, State, Timestamp, limits};
 use holm_node_base::app::App;
 use holm_sched::questions::risk::{Assessor, Prospect, Return};
 use holm_sched::what_if::Voters;
 
-use crate::{Accepted, Basis, Failure, Intent, Result, perform, timestamp};
+use crate::backups::volumes::find_detached;
+use crate::{Accepted, Basis, Failure, Intent, Result, perform, require_feature, timestamp};
 
 pub async fn accept(
     app: &App,
@@ -34,13 +37,19 @@ pub async fn accept(
         return Err(Failure::invalid("reason", "must not be empty"));
     }
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let vm = intent.project.find_vm(state, name)?;
+        let vm = find_vm(state, intent, name)?;
         let mut assessor = Assessor::new(state, voters, now);
         let assessed =
             chosen(&body.losses).into_iter().map(|loss| (loss, assessor.assess(vm, loss).exposure));
-        let risks: BTreeMap<_, _> = assessed.filter(|(_, exposure)| exposure.is_risk()).collect();
+        let mut risks: BTreeMap<_, _> = assessed.filter(|(_, exposure)| exposure.is_risk()).collect();
         if risks.is_empty() {
             return Err(lacks(vm, "risk to accept"));
+        }
+        for exposure in risks.values_mut().filter(|_| !state.supports(Feature::RiskExtent)) {
+            if exposure.needs_extent() {
+                require_feature(state, Feature::RiskExtent, "accepting the loss of several disks")?;
+            }
+            exposure.extent = None;
         }
         Ok(Command::ChangeRisks(RiskChange::Accept { vm: vm.id, risks, reason: reason.to_owned() }))
     })
@@ -50,13 +59,21 @@ pub async fn accept(
 pub async fn revoke(app: &App, intent: &Intent, name: &str, body: &RevokeRisk) -> Result<Accepted> {
     check(intent)?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let (vm, losses) = (intent.project.find_vm(state, name)?, chosen(&body.losses));
+        let (vm, losses) = (find_vm(state, intent, name)?, chosen(&body.losses));
         if losses.iter().all(|loss| acceptance(state, vm, *loss).is_none()) {
             return Err(lacks(vm, "acceptance to revoke"));
         }
         Ok(Command::ChangeRisks(RiskChange::Revoke { vm: vm.id, losses }))
     })
     .await
+}
+
+fn find_vm<'a>(state: &'a State, intent: &Intent, name: &str) -> Result<&'a Vm> {
+    let Some(volume) = find_detached(state, &intent.project, name) else {
+        return intent.project.find_vm(state, name);
+    };
+    let detail = format!("`{}` is a volume, and only the risks of a VM can be accepted", volume?.name);
+    Err(Failure::new(Code::WrongState, detail).hint(format!("`holm risk show {name}` has the next steps")))
 }
 
 fn check(intent: &Intent) -> Result<()> {
@@ -75,20 +92,47 @@ fn lacks(vm: &Vm, what: &str) -> Failure {
 }
 
 pub fn shown(state: &State, assessor: &mut Assessor<'_>, vm: &Vm, now: Timestamp) -> VmRisk {
-    let losses = LossKind::ALL.map(|loss| shown_loss(state, vm, loss, assessor.assess(vm, loss), now));
+    let losses = LossKind::ALL.map(|loss| {
+        let prospect = assessor.assess(vm, loss);
+        let accepted = acceptance(state, vm, loss).map(|it| (it, has_lapsed(it, vm, &prospect.exposure)));
+        shown_loss(state, loss, prospect, accepted, now)
+    });
     let should_run = vm.is_on() || state.starts_again(vm);
     VmRisk {
         id: vm.id.0,
         name: vm.name.clone(),
         project: vm.project.clone(),
+        is_volume: false,
         status: losses.iter().map(|it| it.status).max().unwrap_or(RiskStatus::Unknown),
         losses: losses.into(),
         stays_off_after_crash: Some(should_run && vm.spec.policies.restart_policy == RestartPolicy::Never),
     }
 }
 
-fn shown_loss(state: &State, vm: &Vm, loss: LossKind, prospect: Prospect, now: Timestamp) -> LossRisk {
-    let accepted = acceptance(state, vm, loss);
+pub fn of_volume(state: &State, assessor: &Assessor<'_>, volume: &Volume, now: Timestamp) -> VmRisk {
+    let losses = LossKind::ALL.map(|loss| {
+        let prospect = assessor.assess_volume(volume, loss);
+        LossRisk { summary: lost_data(&prospect, now), ..shown_loss(state, loss, prospect, None, now) }
+    });
+    VmRisk {
+        id: volume.id.0,
+        name: volume.name.clone(),
+        project: volume.project.clone(),
+        is_volume: true,
+        status: losses.iter().map(|it| it.status).max().unwrap_or(RiskStatus::Unknown),
+        losses: losses.into(),
+        stays_off_after_crash: None,
+    }
+}
+
+/// An acceptance comes with whether it has lapsed.
+fn shown_loss(
+    state: &State,
+    loss: LossKind,
+    prospect: Prospect,
+    accepted: Option<(&AcceptedRisk, bool)>,
+    now: Timestamp,
+) -> LossRisk {
     let (returns, verb) = match prospect.returns {
         Return::ByItself => (VmReturn::ByItself, "returns"),
         Return::WithNewDisk => (VmReturn::WithNewDisk, "returns empty"),
@@ -99,7 +143,7 @@ fn shown_loss(state: &State, vm: &Vm, loss: LossKind, prospect: Prospect, now: T
         loss,
         status: match accepted {
             _ if !prospect.exposure.is_risk() => RiskStatus::Recoverable,
-            Some(accepted) if has_lapsed(accepted, vm, &prospect.exposure) => RiskStatus::Lapsed,
+            Some((_, true)) => RiskStatus::Lapsed,
             Some(_) => RiskStatus::Accepted,
             None => RiskStatus::AtRisk,
         },
@@ -111,7 +155,7 @@ fn shown_loss(state: &State, vm: &Vm, loss: LossKind, prospect: Prospect, now: T
         drilled_at: prospect.drilled_at.map(timestamp),
         next_actions: crate::next_actions::of(&prospect.reasons),
         reasons: prospect.reasons,
-        acceptance: accepted.map(|it| RiskAcceptance {
+        acceptance: accepted.map(|(it, _)| RiskAcceptance {
             reason: it.reason.clone(),
             actor: it.actor.clone(),
             at: timestamp(it.at),
@@ -151,6 +195,7 @@ pub fn of_cell_vm(vm: &CellVm) -> VmRisk {
         id: vm.id.0,
         name: vm.name().to_owned(),
         project: vm.project().to_owned(),
+        is_volume: false,
         status: RiskStatus::Unknown,
         losses: LossKind::ALL.map(unknown).into(),
         stays_off_after_crash: None,

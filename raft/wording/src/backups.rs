@@ -37,11 +37,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "backup_is_newest",
-        "{id} is the newest intact backup of its VM or cluster. To delete it anyway, add --force",
+        "{id} is the newest intact backup of its VM, volume or cluster. To delete it anyway, add --force",
     ),
     (
         "backup_of_state",
-        "backup {id} holds the cluster state, not a VM. Choose another one from `holm backup list`",
+        "backup {id} holds the cluster state or a volume, not a VM. Choose another one from `holm backup list`",
     ),
     (
         "backup_schedule_running",
@@ -206,5 +206,18 @@ pub const TEXTS: &[(&str, &str)] = &[
         "site_restore_running",
         "the site is already being restored with other options. Wait for that with `holm operation wait \
          {operation}`",
+    ),
+    ("omitted_detached_volume", "volume {volume}: {cause}"),
+    ("omitted_unsaved_volume", "volume {volume}"),
+    ("omitted_excluded_volume", "volume {volume}, which is left out of backups"),
+    ("omitted_shared_volume", "shared volume {volume}, which you must back up on its storage"),
+    (
+        "alert_volume_backup_failed",
+        "the backup of volume {volume} to repository {repository} failed: {cause}. To try again, run \
+         `holm backup create volume:{volume} --repository {repository}`",
+    ),
+    (
+        "volume_restore_running",
+        "volume {volume} is already being restored. To follow that, run `holm operation show {operation}`",
     ),
 ];

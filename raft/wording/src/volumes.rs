@@ -39,7 +39,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("volume_being_deleted", "volume `{volume}` is being deleted"),
     (
         "volume_lost",
-        "volume `{volume}` was lost when its node `{node}` was removed. A restore of its VM brings it back, if the \
+        "volume `{volume}` was lost when its node `{node}` was removed. `holm backup restore --all` brings it back, if a \
          backup contains it. Otherwise, detach the volume if a VM has it, and run \
          `holm volume delete {volume} --delete-data`",
     ),

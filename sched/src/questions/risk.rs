@@ -10,6 +10,7 @@ use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
 use holm_model::disk_faults::missing_disk;
 use holm_model::names::qualified_name;
 use holm_model::vm::{Availability, Vm, WantPower};
+use holm_model::volume::Volume;
 use holm_model::{State, Timestamp};
 use holm_wording::Worded;
 
@@ -36,19 +37,21 @@ impl<'a> Assessor<'a> {
             LossKind::Site => self.catalog.best(vm, loss),
         };
         let volumes = vm.spec.volumes.iter().filter_map(|id| self.state.volumes.get(id));
-        for name in volumes.filter(|volume| !volume.is_local()).map(|volume| &volume.name) {
-            if loss == LossKind::Site {
-                prospect.loses(DataAtRisk::SomeDisks);
-                prospect.note(format!(
-                    "the shared volume `{name}` is not in any backup. Back it up on its storage"
-                ));
-            } else {
-                prospect.note(format!(
-                    "this assumes that the storage of the shared volume `{name}` is not affected"
-                ));
-            }
+        for volume in volumes.filter(|volume| !volume.is_local()) {
+            add_shared_volume(&mut prospect, volume, loss);
         }
         prospect.reasons.extend(missing_disk(self.state, vm).map(|fault| fault.worded()));
+        prospect
+    }
+
+    /// The result for a volume that no VM's backup includes.
+    pub fn assess_volume(&self, volume: &Volume, loss: LossKind) -> Prospect {
+        if volume.is_local() {
+            return self.catalog.best_of_volume(volume, loss);
+        }
+        let data = if loss == LossKind::Site { DataAtRisk::All } else { DataAtRisk::Nothing };
+        let mut prospect = Prospect::losing(data);
+        add_shared_volume(&mut prospect, volume, loss);
         prospect
     }
 
@@ -87,5 +90,14 @@ impl<'a> Assessor<'a> {
             }
         }
         prospect
+    }
+}
+
+fn add_shared_volume(prospect: &mut Prospect, Volume { id, name, .. }: &Volume, loss: LossKind) {
+    if loss == LossKind::Site {
+        prospect.loses_disk((*id).into(), 0);
+        prospect.note(format!("the shared volume `{name}` is not in any backup. Back it up on its storage"));
+    } else {
+        prospect.note(format!("this assumes that the storage of the shared volume `{name}` is not affected"));
     }
 }

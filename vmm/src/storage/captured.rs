@@ -60,6 +60,14 @@ impl Stamp {
 }
 
 impl Storage {
+    /// The file of a volume that no guest has, as the only disk. It is not copied, so call [`Captured::check`] after reading it.
+    pub fn open_volume(&self, id: DiskId) -> Result<Captured, Error> {
+        let file = files::open_existing(&self.volume_path(id))?.ok_or(Error::MissingDisk(id))?;
+        let origin = Origin::Live(Stamp::of(&file)?);
+        let disk = CapturedDisk { id, file: Some(file), format: DiskFormat::Raw, origin };
+        Ok(Captured { disks: vec![disk], paused: Duration::ZERO, freeze: None, range_failure: None })
+    }
+
     /// A blank disk as the only disk, under the id `disk`.
     pub fn blank(&self, disk: DiskId, size_gib: u64) -> Result<Captured, Error> {
         let file = files::nameless(&self.root)?;

@@ -80,6 +80,24 @@ impl Storage {
         Ok(disk)
     }
 
+    /// Makes a complete disk the file of a volume. It fails if the volume has a file.
+    pub fn link_volume(&self, volume: DiskId, disk: NewDisk) -> Result<(), Error> {
+        let path = self.volume_path(volume);
+        self.create_volumes_dir()?;
+        files::link(&disk.file, &path)?;
+        Ok(durable::sync_parent(&path)?)
+    }
+
+    /// Whether an earlier attempt of this restore has made the volume's file. None if the volume has no file.
+    pub fn has_linked_volume(&self, operation: OperationId, volume: DiskId) -> Result<Option<bool>, Error> {
+        let path = self.volume_path(volume);
+        let Some(file) = files::open_existing(&path)? else { return Ok(None) };
+        durable::sync_parent(&path)?;
+        let part = files::open_existing(&self.restore_dir(operation).join(format!("{volume}.part")))?;
+        let own = part.map(|part| part.metadata()).transpose()?.map(|part| part.ino());
+        Ok(Some(own == Some(file.metadata()?.ino())))
+    }
+
     /// The restores that have files from [`Self::resume_disk`].
     pub fn partial_restores(&self) -> io::Result<Vec<OperationId>> {
         files::list_ids(&self.root.join(RESTORES), "")

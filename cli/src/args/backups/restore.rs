@@ -7,13 +7,13 @@ use crate::args::value::BoundedWait;
 #[derive(Debug, Args)]
 pub struct Restore {
     /// The name of a VM for its newest intact backup, or the id of a backup. The VM stays in the project of the backup,
-    /// unless you add --project.
+    /// unless you add --project. For a detached volume, write `volume:NAME`.
     #[arg(value_name = "VM|ID", required_unless_present = "all")]
     pub backup: Option<String>,
-    /// Restore every VM of every project that is missing or has lost its node.
+    /// Restore every VM and detached volume of every project that is missing or has lost its node.
     #[arg(long, conflicts_with_all = ["backup", "name", "replace_disk", "node"])]
     pub all: bool,
-    /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].
+    /// The name of the VM or volume to create, or to overwrite with --replace-disk [default: the name in the backup].
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,
     /// Overwrite the root disk and the local volumes of the existing VM. The VM must be off, unless you add --stop.
@@ -30,7 +30,7 @@ pub struct Restore {
     /// Use only the backups in this repository.
     #[arg(long, value_name = "NAME")]
     pub repository: Option<String>,
-    /// Place the VM only on this node, given by name or id.
+    /// Place the VM or volume only on this node, given by name or id.
     #[arg(long, conflicts_with = "replace_disk")]
     pub node: Option<String>,
     /// Do not start the VM after the restore.

@@ -1,10 +1,11 @@
 //! `holm backup restore --all`: requests the restore of the site, and waits for it.
 
 use holm_api::backups::{RestoreSite, SiteRestore};
-use holm_api::{Code, Operation, Vm};
+use holm_api::{Code, Operation, Vm, Volume};
 use hyper::Method;
 
 use crate::args::backups::Restore;
+use crate::client::path;
 use crate::commands::Context;
 use crate::commands::operation::wait::until_succeeded_within;
 use crate::error::Error;
@@ -36,6 +37,19 @@ async fn print_results(cx: &Context, id: uuid::Uuid) -> Result<(), Error> {
         {
             let name = name_among_all(&vm.project, &vm.name);
             cx.output.done(&vm, &format!("VM {name} restored. It is {} on {}", vm.status, place(&vm)))?;
+        }
+    }
+    for result in &site.volumes {
+        output::warn(&result.messages);
+        let (client, target) =
+            (cx.client.for_project(Some(&result.project)), path::of("volumes", &result.name, "")?);
+        if result.state == "restored"
+            && let Some(volume) = client.find::<Volume>(&target).await?
+        {
+            cx.output.done(
+                &volume,
+                &format!("volume {} restored", name_among_all(&result.project, &result.name)),
+            )?;
         }
     }
     Ok(())

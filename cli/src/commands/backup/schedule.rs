@@ -46,9 +46,8 @@ pub async fn run(cx: &Context, verb: Verb) -> Result<(), Error> {
 }
 
 async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
-    let [last, daily, weekly, monthly] =
-        [typed.keep_last, typed.keep_daily, typed.keep_weekly, typed.keep_monthly]
-            .map(Option::unwrap_or_default);
+    let numbers = [typed.keep_last, typed.keep_daily, typed.keep_weekly, typed.keep_monthly];
+    let [last, daily, weekly, monthly] = numbers.map(Option::unwrap_or_default);
     let drill_every_s = typed.drill_every.map(|time| seconds("--drill-every", time)).transpose()?;
     let body = CreateBackupSchedule {
         name: typed.name,
@@ -67,6 +66,9 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
         true => cx.client.find(&path::of(COLLECTION, &body.name, "")?).await?,
         false => None,
     };
+    old.iter()
+        .filter(|_| body.keep.is_some())
+        .try_for_each(|old| refuse_omitted_number(numbers, old.keep))?;
     let it: BackupSchedule = cx.client.write(Method::POST, "/v1/backup-schedules", &body, LOOK).await?;
     report(cx, it, old).await
 }
@@ -97,12 +99,8 @@ async fn set(cx: &Context, typed: Set) -> Result<(), Error> {
 
 async fn report(cx: &Context, it: BackupSchedule, old: Option<BackupSchedule>) -> Result<(), Error> {
     output::warn(&it.warnings);
-    if let Some(old) = old.filter(|old| keeps_less(it.keep, old.keep)) {
-        output::note(&format!(
-            "warning: the schedule kept {} before. The backups beyond the new numbers expire in its next run",
-            kept(old.keep)
-        ));
-    }
+    let before = old.filter(|old| it.keep.keeps_less_than(old.keep)).map(|old| kept(old.keep));
+    let before = before.map(|old| format!(" It kept {old}, so the other backups expire in its next run."));
     let repository: BackupRepository =
         cx.client.get(&path::of("backup-repositories", &it.repository, "")?).await?;
     let window = repository
@@ -111,9 +109,10 @@ async fn report(cx: &Context, it: BackupSchedule, old: Option<BackupSchedule>) -
         .map(|_| format!(" It works only within the repository's window, {}.", hours(&repository)));
     let (name, at, keep, vms, window) =
         (&it.name, times(&it), kept(it.keep), scope(&it), window.unwrap_or_default());
+    let before = before.unwrap_or_default();
     cx.output.done(
         &it,
-        &format!("schedule {name} runs at {at}, and keeps {keep}. VMs: {vms}.{window} To run it now, use `holm backup schedule run {name}`"),
+        &format!("schedule {name} runs at {at}, and keeps {keep}.{before} VMs: {vms}.{window} To run it now, use `holm backup schedule run {name}`"),
     )
 }
 
@@ -126,8 +125,19 @@ async fn warn_of_problems(cx: &Context, schedule: &str) -> Result<(), Error> {
     Ok(())
 }
 
-fn keeps_less(new: Retention, old: Retention) -> bool {
-    new.last < old.last || new.daily < old.daily || new.weekly < old.weekly || new.monthly < old.monthly
+/// An omitted option stands for 0, which would let the backups expire that the replaced schedule has kept with it.
+fn refuse_omitted_number(typed: [Option<u32>; 4], old: Retention) -> Result<(), Error> {
+    let options =
+        [("last", old.last), ("daily", old.daily), ("weekly", old.weekly), ("monthly", old.monthly)];
+    match options.into_iter().zip(typed).find(|((_, kept), typed)| *kept > 0 && typed.is_none()) {
+        Some(((option, kept), _)) => Err(Error::Failed {
+            detail: format!("the schedule has --keep-{option} {kept}, and these backups would expire"),
+            hint: Some(format!(
+                "add `--keep-{option} {kept}` to keep them, or `--keep-{option} 0` to give them up"
+            )),
+        }),
+        None => Ok(()),
+    }
 }
 
 async fn show(cx: &Context, name: &str) -> Result<(), Error> {

@@ -37,7 +37,7 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     let lost_volumes = match volumes.as_slice() {
         [] => String::new(),
         names => format!(
-            ". These volumes are lost: {}. A restore of their VMs brings back those that are in its backup. Otherwise, detach them and \
+            ". These volumes are lost: {}. `holm backup restore --all` brings back those that have a backup. Otherwise, detach them and \
              delete them with `holm volume delete NAME --delete-data`",
             names.join(", ")
         ),

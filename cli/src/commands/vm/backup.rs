@@ -14,42 +14,42 @@ mod receive;
 pub mod record;
 mod report;
 mod retention;
+mod selection;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 use std::time::Instant;
 
+use holm_api::Code;
 use holm_api::backup::LATEST_FORMAT;
-use holm_api::{Code, Vm, VmListQuery, VmStatus};
 
 use self::catalog::Catalog;
 use self::interrupt::Signals;
 use self::receive::Received;
 use self::record::{BackupRecord, group_of};
+use self::selection::SelectedVm;
 use crate::args::vm_backup::Backup;
 use crate::client::path;
 use crate::commands::Context;
 use crate::commands::vm::power::seconds;
 use crate::error::Error;
 use crate::output;
-use crate::output::record::name_among_all;
 use crate::output::record::vm_backup::{SavedVm, SavedVolume};
 use crate::store::{self, Store};
 
 pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     let (place, allow_unmounted) = (typed.to.clone(), typed.allow_unmounted);
     let store = blocking(move || store::open_target(&place, allow_unmounted)).await?;
-    let typed_vms = || typed.vms.iter().map(|vm| SelectedVm { key: vm.clone(), shown: vm.clone() }).collect();
-    let vms = if typed.all { all(cx, typed.all_projects).await? } else { typed_vms() };
+    let (vms, unsaved) = selection::of(cx, typed).await?;
     if vms.is_empty() {
-        return cx.output.nothing("there are no VMs to back up");
+        return unsaved.map_or_else(|| cx.output.nothing("there are no VMs to back up"), Err);
     }
     // A store that cannot be used is reported before any guest is paused.
     let probed = Arc::clone(&store);
     blocking(move || probed.list(images::FOLDER).map_err(cannot("read", &*probed, ""))).await?;
     let mut signals = Signals::catch()?;
-    let mut failed: Option<Error> = None;
+    let mut failed = unsaved;
     // A VM that cannot be saved keeps no other from it: each error is printed, the last one at the end.
     for vm in &vms {
         let name = &vm.shown;
@@ -80,26 +80,6 @@ pub async fn run(cx: &Context, typed: &Backup) -> Result<(), Error> {
     failed.map_or(Ok(()), Err)
 }
 
-/// A VM that is to be saved.
-struct SelectedVm {
-    /// Its name in the project of the command, or its id.
-    key: String,
-    /// Its name, for people.
-    shown: String,
-}
-
-/// All VMs that have a node, of the project or of all.
-async fn all(cx: &Context, all_projects: bool) -> Result<Vec<SelectedVm>, Error> {
-    let query = VmListQuery { all_projects, ..VmListQuery::default() };
-    let mut vms: Vec<Vm> = cx.client.list("/v1/vms", &query).await?;
-    vms.retain(|vm| vm.node.is_some() && vm.status != VmStatus::Deleting);
-    let chosen = |vm: Vm| SelectedVm {
-        key: vm.id.to_string(),
-        shown: if all_projects { name_among_all(&vm.project, &vm.full_name()) } else { vm.full_name() },
-    };
-    Ok(vms.into_iter().map(chosen).collect())
-}
-
 /// Saves one VM. The error beside the result is that of `--keep`.
 async fn save(
     cx: &Context,
@@ -121,7 +101,7 @@ async fn save(
     let received = receive::receive(response, &vm.shown, store).await?;
     let Received { backup, folder, disk, volume_files } = &received;
     let volumes = backup.volumes.iter().zip(volume_files);
-    images::save(cx, store, &backup.images, typed.all_projects).await?;
+    images::save(cx, store, &backup.images, selection::has_all_projects(cx, typed)).await?;
     let saved = SavedVm {
         vm: backup.vm.name.clone(),
         place: store.show(folder),

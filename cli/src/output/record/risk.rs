@@ -1,5 +1,6 @@
 //! The output for the risks of VMs.
 
+use holm_api::backups::VOLUME_PREFIX;
 use holm_api::risk::{LossKind, LossRisk, RiskStatus, VmRisk};
 use holm_api::text::{Now, count};
 
@@ -16,14 +17,16 @@ impl Record for VmRisk {
 
     fn row(&self, now: Now) -> Vec<String> {
         let of = |loss: LossKind| self.losses.iter().find(|it| it.loss == loss);
-        let mut row = vec![self.name.clone(), self.status.as_str().to_owned()];
+        let kind = if self.is_volume { VOLUME_PREFIX } else { "" };
+        let mut row = vec![format!("{kind}{}", self.name), self.status.as_str().to_owned()];
         row.extend(LossKind::ALL.map(|loss| of(loss).map_or("unknown", |it| it.summary.as_str()).to_owned()));
         row.push(of(LossKind::Site).and_then(|it| drill(it, now)).unwrap_or_default());
         row
     }
 
     fn detail(&self, now: Now) -> String {
-        let head = [field("VM", &self.name), project(&self.project), field("Status", self.status.as_str())];
+        let kind = if self.is_volume { "Volume" } else { "VM" };
+        let head = [field(kind, &self.name), project(&self.project), field("Status", self.status.as_str())];
         let mut parts = vec![table::fields(&head)];
         parts.extend(self.losses.iter().map(|risk| section(risk, now)));
         parts.extend(stay_off(std::slice::from_ref(self)).map(|line| line + "\n"));
@@ -31,13 +34,17 @@ impl Record for VmRisk {
     }
 
     fn footer(risks: &[Self]) -> Vec<String> {
-        let line = |status: RiskStatus, what: &str| {
-            let vms = risks.iter().filter(|it| it.status == status).count();
-            (vms > 0).then(|| format!("{} {what}. For details, run `holm risk show NAME`.", count(vms, "VM")))
+        let of_kind = |is_volume: bool, status: RiskStatus, what: &str| {
+            let found = risks.iter().filter(|it| (it.is_volume, it.status) == (is_volume, status)).count();
+            let kind = if is_volume { "detached volume" } else { "VM" };
+            (found > 0)
+                .then(|| format!("{} {what}. For details, run `holm risk show NAME`.", count(found, kind)))
         };
+        let line = |status, what| of_kind(false, status, what);
         let lines = [
             line(RiskStatus::Lapsed, "with a worse risk than was accepted"),
             line(RiskStatus::AtRisk, "at risk"),
+            of_kind(true, RiskStatus::AtRisk, "at risk"),
             line(RiskStatus::Unknown, "in cells, which this list does not assess"),
             stay_off(risks),
         ];
@@ -73,7 +80,7 @@ fn drill(risk: &LossRisk, now: Now) -> Option<String> {
 fn section(risk: &LossRisk, now: Now) -> String {
     let place = risk.repository.as_ref().map(|name| format!(", in {name}")).unwrap_or_default();
     let status = match risk.status {
-        RiskStatus::Lapsed => "lapsed, because the risk has become worse or the VM has a new volume",
+        RiskStatus::Lapsed => "lapsed, because the risk has become worse or more data would be lost",
         status => status.as_str(),
     };
     let accepted = risk

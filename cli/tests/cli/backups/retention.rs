@@ -51,7 +51,7 @@ fn last_backup_of_a_detached_volume_outlasts_a_rebuild() {
         assert_eq!(site.backups("db"), kept, "{line}");
     }
     assert_eq!(
-        Vec::from_iter(site.list("backup list").iter().map(|it| it["last_of_disk"] == true)),
+        Vec::from_iter(site.list("backup list --vm db").iter().map(|it| it["last_of_disk"] == true)),
         [false, true]
     );
 }

@@ -71,7 +71,7 @@ fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions(
     ));
     site.create_vm("later --node n2");
     site.create_vm("scratch --tag no-backup");
-    site.good("volume create spare --size 1G");
+    site.good("volume create spare --size 1G --no-backup");
     site.good("vm migrate db --node n2");
     let leader = site
         .dev
@@ -90,7 +90,7 @@ fn planned_run_outlives_the_leader_waits_for_its_window_and_names_its_omissions(
     for part in [
         "Saved 2 VMs and the cluster state",
         "VM scratch, which has the tag no-backup",
-        "volume spare, which is not attached",
+        "volume spare, which is left out of backups",
     ] {
         assert!(result.contains(part), "{result}");
     }

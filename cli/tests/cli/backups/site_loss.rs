@@ -8,6 +8,7 @@ use holm_store::{Bucket, BucketSettings, Store};
 use holm_testing::until_some;
 
 use super::{Site, succeeded, used};
+use crate::backup_coverage::{detached, mark_in};
 use crate::s3::minio::Minio;
 
 pub(super) struct NewNode(Child);
@@ -114,6 +115,42 @@ fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
     assert_eq!(site.json("backup repository show nas")["problems"], serde_json::json!([]));
     site.variables.pop();
     site.bad("backup prune", &["has taken the repository over"]);
+}
+
+#[test]
+fn detached_volumes_return_with_the_site() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_schedule("");
+    let id = detached(&site, "db", "archive", 1);
+    detached(&site, "db", "scratch", 2);
+    site.good("volume set scratch --backup off");
+    site.run_nightly();
+    // This volume is only in a backup of its former VM.
+    detached(&site, "db", "recent", 3);
+    for line in ["vm attach db recent", "backup create db", "vm detach db recent"] {
+        site.good(line);
+    }
+    detached(&site, "db", "unsaved", 4);
+    site.good("backup schedule create state --at 03:00 --no-drills --vm db");
+    site.good("backup schedule run state");
+    site.until_idle();
+
+    site.good("dev down");
+    site.good("backup recover @/nas --to @/state");
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    site.bad(
+        "backup restore --all",
+        &["1 VM and 2 volumes", "volume unsaved was not restored: it has no backup"],
+    );
+    assert_eq!(site.json("volume show archive")["id"], id);
+    let mark = |name: &str| {
+        let id = site.json(&format!("volume show {name}"))["id"].as_str().unwrap().to_owned();
+        mark_in(&site.path(&format!("new/vms/volumes/{id}.img")))
+    };
+    assert_eq!(["archive", "recent"].map(mark), [1, 3]);
+    site.good("volume delete unsaved --delete-data --project default");
+    site.good("backup restore --all");
 }
 
 #[test]

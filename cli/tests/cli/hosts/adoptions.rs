@@ -185,6 +185,9 @@ fn removed_site_returns_before_a_rollout_and_names_its_losses() {
         "volume create loose --size 1G",
         "vm create cache --image disk --memory 64M --disk 1G --tag no-backup --volume loose",
         "vm detach cache loose",
+        "volume create scratch --size 1G --no-backup",
+        "vm attach cache scratch",
+        "vm detach cache scratch",
         "backup schedule run nightly",
     ] {
         top.good(&format!("--in-cell berlin {line}"));
@@ -218,9 +221,11 @@ fn removed_site_returns_before_a_rollout_and_names_its_losses() {
     fs::rename(publisher.path("away"), publisher.path("nas")).unwrap();
     top.bad(
         &format!("operation wait {id} --timeout 3m"),
-        &["Volume loose was not restored", "`holm --in-cell berlin vm start cache`"],
+        &["Volume scratch has lost its latest data", "`holm --in-cell berlin vm start cache`"],
     );
-    assert!(!top.json(&format!("operation show {id}")).to_string().contains("unused"));
+    let result = top.json(&format!("operation show {id}")).to_string();
+    assert!(!result.contains("unused") && !result.contains("Volume loose"), "{result}");
+    assert_eq!(top.json("--in-cell berlin volume show loose")["status"], "available");
     top.good("--in-cell berlin vm start cache");
     top.good("rollout wait");
     top.good("--in-cell berlin flavor show tiny");
@@ -320,10 +325,7 @@ fn reused_names_and_a_later_detachment_hide_no_loss() {
     {
         assert!(plan.contains(warning), "{plan}");
     }
-    top.bad(
-        &adopt,
-        &["VM web was not restored", "Volume files was not restored", "Volume loose was not restored"],
-    );
+    top.bad(&adopt, &["VM web was not restored", "Volume files was not restored"]);
     for name in ["again", "app", "old"] {
         assert_eq!(top.json(&format!("--in-cell berlin vm show {name}"))["status"], "ACTIVE");
     }

@@ -58,6 +58,7 @@ pub fn case(kind: Kind) -> Result<Case, &'static str> {
             Case { reveal: restore, vms: &["db ACTIVE n1 later"], ..of(deleted_backup, "backup prune") }
         }
         Kind::BackupDrill => of(saved_db, "backup drill db"),
+        Kind::VolumeRestore => of(saved_volume, "backup restore volume:data --name copy"),
         Kind::BackupScan => of(saved_db, "backup repository scan nas"),
         Kind::Drain => with_n4(db_on_n4, "node drain n4 --migrate --max-pause 1m"),
         Kind::Return => with_n4(maintenance, "node maintenance n1 off --return-vms"),
@@ -157,6 +158,16 @@ fn db_and_repository(site: &mut Site) {
 fn saved_db(site: &mut Site) {
     db_and_repository(site);
     site.run(&["backup create db"]);
+}
+
+fn saved_volume(site: &mut Site) {
+    db_and_repository(site);
+    site.run(&[
+        "volume create data --size 1G",
+        "vm attach db data",
+        "vm detach db data",
+        "backup create volume:data",
+    ]);
 }
 
 /// The backup has the settings that a restore applies last.

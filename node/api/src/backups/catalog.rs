@@ -1,5 +1,6 @@
 //! The backups in the repositories, and the requests that make and read them.
 
+pub use holm_model::backup::VOLUME_PREFIX;
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
@@ -11,7 +12,7 @@ use crate::time::Timestamp;
 /// Followed by [`Backup::reference`], it is the `place` of a restore from a repository.
 pub const PLACE_PREFIX: &str = "backup:";
 
-/// One backup of a VM or of the cluster state.
+/// One backup of a VM, of a detached volume, or of the cluster state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Backup {
     /// The id of the restic snapshot.
@@ -19,11 +20,14 @@ pub struct Backup {
     pub repository: String,
     /// Orders the backups of one repository, whatever the clocks showed.
     pub sequence: u64,
-    /// The VM's name at that time. Null for the cluster state.
+    /// The VM's name at that time. Null for a volume and for the cluster state.
     pub vm: Option<String>,
     pub vm_id: Option<Uuid>,
+    /// The name of the detached volume at that time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<String>,
     pub project: Option<String>,
-    /// Whether the VM no longer existed at the latest backup of the cluster state.
+    /// Whether the VM or the volume no longer existed at the latest backup of the cluster state.
     pub vm_was_deleted: bool,
     /// Null for a backup on request, which stays until you delete it.
     pub schedule: Option<String>,
@@ -120,7 +124,7 @@ list_query! {
         /// Lists instead the expired and deleted backups that can be brought back. A token that is limited to a project sees none.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         pub deleted: bool,
-        /// The name or id of a VM, which may have been deleted.
+        /// The name or id of a VM, which may have been deleted. For a detached volume, write `volume:NAME`.
         #[serde(skip_serializing_if = "Option::is_none")]
         pub vm: Option<String>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -135,10 +139,10 @@ pub struct CreateBackup {
     /// You can omit it if the cluster writes to only one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repository: Option<String>,
-    /// Names or ids.
+    /// Names or ids of VMs and of detached volumes. Write `volume:NAME` if a VM has the same name.
     #[serde(default)]
     pub vms: Vec<String>,
-    /// Instead of `vms`, backs up the VMs of all projects and the cluster state. It needs an administrator.
+    /// Instead of `vms`, backs up the VMs and detached volumes of all projects, and the cluster state. It needs an administrator.
     #[serde(default)]
     pub all: bool,
     /// The longest pause of a guest, in seconds. The default is 60.

@@ -35,6 +35,9 @@ pub struct SiteRestore {
     pub id: Uuid,
     /// It omits the VMs that have their disks.
     pub vms: Vec<SiteRestoreVm>,
+    /// The same for detached volumes, whose `id` is null.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub volumes: Vec<SiteRestoreVm>,
 }
 
 /// The result of a site restore for one VM.

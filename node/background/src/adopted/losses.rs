@@ -24,8 +24,9 @@ pub fn describe(state: &State, failure: Option<Failure>, order: &Order) -> Vec<S
             && !state.vault.drill_vms.contains_key(&vm.id)
     };
     let mut losses = Vec::from_iter(state.vms.values().filter(is_faulty).map(|vm| advice(state, vm)));
-    let absent =
-        entries.iter().filter(|it| it.state.lacks_data() && state.find_vm(&it.project, &it.name).is_none());
+    let absent = entries.iter().filter(|it| {
+        it.state.lacks_data() && it.volume().is_none() && state.find_vm(&it.project, &it.name).is_none()
+    });
     let absent = BTreeSet::from_iter(absent.map(|it| qualified_name(&it.project, &it.name)));
     losses.extend(absent.iter().map(|name| not_restored(name)));
     if losses.is_empty() {
@@ -79,8 +80,8 @@ fn of_volume(volume: &Volume) -> String {
     let name = qualified_name(&volume.project, &volume.name);
     match volume.no_backup {
         true => format!("Volume {name} has lost its latest data, because it is left out of backups"),
-        false => format!(
-            "Volume {name} was not restored, because no VM's newest backup contains it. An earlier backup of its former VM may"
-        ),
+        false => {
+            format!("Volume {name} was not restored. `holm backup restore --all` in the cell names the cause")
+        }
     }
 }

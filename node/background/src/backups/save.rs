@@ -1,10 +1,11 @@
-//! Backs up one VM, or the cluster state.
+//! Backs up one VM, one detached volume, or the cluster state.
 //!
 //! The store is opened before a guest is paused, and the upload reads only the capture. A slow store therefore never stalls
 //! a guest.
 
 mod full;
 mod images;
+mod volume;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -13,11 +14,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use holm_api::backup::LATEST_FORMAT;
-use holm_model::backup::{Content, Item, Save, SavedVm};
+use holm_model::backup::{Backup, Content, Item, Save, SavedVm};
+use holm_model::backups::volumes;
 use holm_model::command::TurnEnd;
-use holm_model::disk_series::{of_disk, of_image};
+use holm_model::disk_series::{in_backup, of_disk, of_image};
 use holm_model::operation::Step;
-use holm_model::vm::VmStatus;
+use holm_model::vm::{VmStatus, WantPower};
 use holm_model::{DiskId, State, VmId};
 use holm_node_agent::images::Images;
 use holm_node_ops::backups::description::Describer;
@@ -51,6 +53,9 @@ pub async fn next(turn: &Turn, images: &Images, save: Save) -> Ending {
     };
     if item.deferrals > 0 {
         tokio::time::sleep(DEFERRAL).await;
+    }
+    if let Some(detached) = volumes::of_item(turn.state(), vm) {
+        return volume::save(turn, save, item, detached.id).await;
     }
     let source = read_source(turn, vm, item).await?;
     let document = layout::record(&source.record);
@@ -100,6 +105,11 @@ async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEn
     let node = match vm.claim.as_ref().and_then(|claim| state.nodes.get(&claim.node)) {
         Some(node) => node,
         None if vm.recovery.failing_over => return Err(later("it is failing over".to_owned())),
+        None if vm.keeps_disks() => {
+            return Err(TurnEnd::Failed(
+                "it has copies of its disks, but no node that could read them".to_owned(),
+            ));
+        }
         None => return Err(TurnEnd::Skipped("it has no node, and therefore no disk to read".to_owned())),
     };
     if holm_model::lost_disks::is_empty(state, vm) {
@@ -183,11 +193,7 @@ fn save_vm(
         return Ok(Err(defer(item, "one of its disks was replaced during the backup".to_owned())));
     }
     series.extend(images.iter().filter_map(|(sha256, _)| of_image(sha256)));
-    // Retention must never replace a backup that has data with one that has none.
-    if record.disk_bytes.is_none()
-        && record.vm.disk_gib != Some(0)
-        && turn.state().vault.newest_intact(turn.run.repository, Some(vm)).is_some()
-    {
+    if record.disk_bytes.is_none() && record.vm.disk_gib != Some(0) && should_have_root(turn, vm) {
         return Ok(Err(TurnEnd::Failed("it has no root disk now, and its earlier backups stay".to_owned())));
     }
     let files = captured
@@ -237,6 +243,18 @@ fn save_vm(
         }
     }
     Ok(Ok(end))
+}
+
+/// Retention must never replace a backup that has data with one that has none. A VM that is off has no root disk until its first
+/// start, and again after a rebuild, which begins a new series.
+fn should_have_root(turn: &Turn, vm: VmId) -> bool {
+    let (state, root) = (turn.state(), DiskId::from(vm));
+    let is_starting = state.vms.get(&vm).is_some_and(|it| it.power.want == WantPower::On);
+    let has_root = |it: &Backup| {
+        it.content.chunk_bytes.contains_key(&root)
+            && (is_starting || in_backup(it).first() == Some(&of_disk(state, root)))
+    };
+    state.vault.in_repository(turn.run.repository).filter(|it| it.damage.is_none()).any(has_root)
 }
 
 /// Each backup has its own file of settings, so uploading the disks again would not repair it. Its snapshot has a copy.

@@ -5,6 +5,7 @@ use holm_model::WriterId;
 use holm_model::backup::{Backup, SavedVms};
 use holm_model::command::{BackupReport, TurnEnd};
 use holm_model::secret::Digest;
+use holm_model::version::Feature;
 use holm_node_ops::backups::description::Describer;
 use holm_node_ops::backups::layout::Description;
 use holm_restic::{Error, Folder, Id, Log, Repository, Step, Survey};
@@ -94,6 +95,9 @@ fn read(turn: &Turn, repository: &Repository, ids: &[Id]) -> Result<(Vec<Backup>
     described.sort_by_key(|(_, _, content, _)| content.taken_at);
     let (mut found, mut saved_vms) = (Vec::<Backup>::new(), None::<SavedVms>);
     for (id, sequence, mut content, vms) in described {
+        if content.volume.is_some() && !turn.state().supports(Feature::DetachedBackups) {
+            continue;
+        }
         // A copy of a snapshot of Holm 0.4.0 has only its time.
         let sequence = sequence.unwrap_or_else(|| {
             let known = turn.state().vault.in_repository(turn.run.repository).chain(&found);
@@ -103,7 +107,7 @@ fn read(turn: &Turn, repository: &Repository, ids: &[Id]) -> Result<(Vec<Backup>
                 .max()
                 .unwrap_or(1)
         });
-        if content.vm.is_none() && saved_vms.as_ref().is_none_or(|newest| newest.sequence < sequence) {
+        if content.item().is_none() && saved_vms.as_ref().is_none_or(|newest| newest.sequence < sequence) {
             saved_vms = Some(SavedVms { sequence, ids: vms.into_iter().collect() });
         }
         if !turn.has_backup_series() {

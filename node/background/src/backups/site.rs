@@ -4,6 +4,7 @@
 
 mod plan;
 mod survey;
+mod volumes;
 
 use std::time::Duration;
 
@@ -64,6 +65,9 @@ async fn restore(app: &Shared, site: &SiteRestore, mut vm: SiteVm) -> Result<Sit
     let caller = Caller::new(site.actor.clone(), role, site.project().map(str::to_owned));
     let project = Project::new(&caller, Some(vm.project.clone()))?;
     let intent = Intent::new(caller, project, &[]);
+    if vm.volume().is_some() {
+        return Box::pin(volumes::restore(app, site, &intent, vm)).await;
+    }
     let options = RestoreBackup {
         name: Some(vm.name.clone()),
         project: Some(vm.project.clone()),

@@ -1,11 +1,12 @@
 //! The beginning and the end of every backup in its store, and the backup of the cluster state.
 
-use holm_model::backup::{Content, Location, Save};
+use holm_model::backup::{Content, Location, Save, VOLUME_PREFIX};
+use holm_model::backups::existing_items;
 use holm_model::command::TurnEnd;
 use holm_model::link::of_repository;
 use holm_model::secret::Digest;
 use holm_model::{State, snapshot};
-use holm_node_ops::backups::description::{DATA_TAG, VM_TAG};
+use holm_node_ops::backups::description::{DATA_TAG, VM_TAG, VOLUME_TAG};
 use holm_node_ops::backups::layout::Description;
 use holm_node_ops::backups::store::Connection;
 use holm_node_ops::timestamp;
@@ -49,7 +50,7 @@ pub fn save_state(turn: &Turn, repository: &Repository, save: &Save) -> Result<T
         repository,
         writer,
         save,
-        Description { content, record: None, vms: state.vms.keys().copied().collect() },
+        Description { content, record: None, vms: existing_items(state).collect() },
     )
 }
 
@@ -67,20 +68,19 @@ pub fn finish(
         let cluster = turn.state().cluster.as_ref().map(|cluster| cluster.id);
         description.content =
             Content { cluster, schedule, date: save.date, data_bytes, read_bytes, uploaded_bytes, ..content };
-        let (path, mut tags) = match &description.content.vm {
-            Some(vm) => (
+        let (path, mut tags) = match (&description.content.vm, &description.content.volume) {
+            (None, Some(it)) => (
+                format!("/{}/{VOLUME_PREFIX}{}", it.project, it.name),
+                vec![format!("{VOLUME_TAG}{}", it.name), format!("project={}", it.project)],
+            ),
+            (Some(vm), _) => (
                 format!("/{}/{}", vm.project, vm.name),
                 vec![format!("{VM_TAG}{}", vm.name), format!("project={}", vm.project)],
             ),
-            None => (format!("/{STATE_TAG}"), vec![STATE_TAG.to_owned()]),
+            (None, None) => (format!("/{STATE_TAG}"), vec![STATE_TAG.to_owned()]),
         };
         tags.extend([format!("{SEQUENCE_TAG}{sequence}"), format!("{DATA_TAG}{data_bytes}")]);
-        let origin = Origin {
-            writer: owner.clone(),
-            sequence,
-            began_ms,
-            description: serde_json::to_value(&description).expect("a description is JSON"),
-        };
+        let origin = Origin { writer: owner.clone(), sequence, began_ms, description: description.to_json() };
         let time = timestamp(description.content.taken_at).0;
         Snapshot { time, tree, paths: vec![path], hostname: turn.cluster_name(), tags, holm: Some(origin) }
     })?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use holm_model::backup::{Repository, Run, Task};
+use holm_model::backups::volumes;
 use holm_model::command::{BackupChange, BackupReport, BackupRequest, TurnEnd};
 use holm_model::operation::{Progress, Step};
 use holm_model::secret::Digest;
@@ -118,7 +119,8 @@ impl Turn {
             digests.into_iter().map(|digest| Id(digest.0)).collect()
         }
         let (state, it) = (self.state(), self.repository());
-        let unfinished = it.indexes.iter().filter(|(_, vm)| vm.is_some_and(|vm| state.vms.contains_key(&vm)));
+        let exists = |item| state.vms.contains_key(&item) || volumes::of_item(state, item).is_some();
+        let unfinished = it.indexes.iter().filter(|(_, item)| item.is_some_and(exists));
         Records {
             writer: it.writer.map(|writer| writer.to_string()).unwrap_or_default(),
             indexes: ids(it.indexes.keys()),

@@ -144,6 +144,11 @@ pub fn cell_vm(state: &State, vm: &CellVm) {
 
 /// Notes the VM and the project of a backup.
 pub fn backup(backup: &Backup) {
+    if let Some(volume) = &backup.content.volume {
+        let (names, project) =
+            (vec![format!("backup of volume {}", volume.name)], Some(volume.project.clone()));
+        note(|notes| notes.merge(Notes { names, project, ..Notes::default() }));
+    }
     let Some(vm) = &backup.content.vm else { return };
     let (names, project) = (vec![backup_name(&vm.name)], Some(vm.project.clone()));
     note(|notes| notes.merge(Notes { names, project, vms: vec![vm.id.0], ..Notes::default() }));

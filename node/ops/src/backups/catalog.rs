@@ -3,7 +3,7 @@
 use holm_api::Code;
 use holm_api::backups::{BackupListQuery, CreateBackup, InheritBackups};
 use holm_model::access::AccessRole;
-use holm_model::backup::{Backup, SavedVm};
+use holm_model::backup::{Backup, SavedVm, SavedVolume, VOLUME_PREFIX};
 use holm_model::backups::lineage;
 use holm_model::cells::FoundInCells;
 use holm_model::command::{BackupChange, BackupRequest};
@@ -14,7 +14,7 @@ use holm_model::version::Feature;
 use holm_model::{RepositoryId, State, VmId};
 use holm_node_base::app::App;
 
-use super::{choose_repository, command};
+use super::{choose_repository, command, volumes};
 use crate::vms::backup::pause_limit;
 use crate::{Accepted, Basis, Failure, Intent, Project, Result, perform, require_feature};
 
@@ -85,7 +85,7 @@ fn is_visible(state: &State, project: &Project, backup: &Backup) -> bool {
 
 /// Another cluster's project of the same name belongs to other people.
 pub fn belongs_to(state: &State, project: &str, backup: &Backup) -> bool {
-    is_local(state, backup) && backup.content.vm.as_ref().is_some_and(|vm| vm.project == project)
+    is_local(state, backup) && backup.content.project() == Some(project)
 }
 
 pub fn is_local(state: &State, backup: &Backup) -> bool {
@@ -125,6 +125,13 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
             .as_deref()
             .map_or(is_in_scope, |wanted| ids.contains(&vm.id) || is_named(state.local_name(wanted)))
     };
+    let is_wanted_volume = |it: &SavedVolume| {
+        let is_in_scope = query.all_projects || it.project == name;
+        let is_named = |wanted: &str| {
+            is_in_scope && wanted == it.name || wanted.split_once('/') == Some((&it.project, &it.name))
+        };
+        query.vm.as_deref().map_or(is_in_scope, |word| word.strip_prefix(VOLUME_PREFIX).is_some_and(is_named))
+    };
     let all: Vec<_> = if query.deleted {
         removed(state, project).collect()
     } else {
@@ -133,7 +140,11 @@ pub fn list<'a>(state: &'a State, project: &Project, query: &BackupListQuery) ->
     let matches = all.into_iter().filter(|backup| {
         repository.is_none_or(|it| it.id == backup.repository)
             && is_visible(state, project, backup)
-            && backup.content.vm.as_ref().map_or(query.all_projects && query.vm.is_none(), is_wanted)
+            && match (&backup.content.vm, &backup.content.volume) {
+                (Some(vm), _) => is_wanted(vm),
+                (None, Some(volume)) => is_wanted_volume(volume),
+                (None, None) => query.all_projects && query.vm.is_none(),
+            }
     });
     Ok(matches.collect())
 }
@@ -146,8 +157,11 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackup) -> Result<A
     }
     let max_pause_s = max_pause_s(body.max_pause_s)?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let vms =
-            body.vms.iter().map(|name| find_local_vm(state, &intent.project, name)).collect::<Result<_>>()?;
+        let item = |name: &String| match volumes::find_detached(state, &intent.project, name) {
+            Some(volume) => volumes::item_to_save(state, volume?),
+            None => find_local_vm(state, &intent.project, name),
+        };
+        let vms = body.vms.iter().map(item).collect::<Result<_>>()?;
         let request = if body.all {
             BackupRequest::SaveAll { max_pause_s }
         } else {

@@ -3,10 +3,12 @@
 use std::time::UNIX_EPOCH;
 
 use holm_api::{Code, VmBackup};
-use holm_model::backup::{Backup, Content, SavedVm};
-use holm_model::{ClusterId, Timestamp, VmId};
+use holm_model::backup::{Backup, Content, SavedVm, SavedVolume};
+use holm_model::backups::existing_items;
+use holm_model::{ClusterId, Timestamp, VmId, codes};
 use holm_node_base::app::App;
 use holm_restic::{Error, FileReader, Id, Reader, Repository, STATE_FILE, STATE_TAG, Snapshot};
+use holm_wording::Worded;
 
 use super::layout::{self, Description};
 use super::report_damage;
@@ -15,6 +17,7 @@ use crate::{Failure, Result};
 
 /// The beginnings of a snapshot's tags.
 pub const VM_TAG: &str = "vm=";
+pub const VOLUME_TAG: &str = "volume=";
 pub const DATA_TAG: &str = "data-bytes=";
 /// A larger file is not one of Holm's.
 const FILE_BYTES_MAX: u64 = 1 << 30;
@@ -57,8 +60,16 @@ impl<'a> Describer<'a> {
                 Description {
                     content: Content { cluster: state.cluster.as_ref().map(|cluster| cluster.id), ..content },
                     record: None,
-                    vms: state.vms.keys().copied().collect(),
+                    vms: existing_items(&state).collect(),
                 }
+            }));
+        }
+        if tag(VOLUME_TAG).is_some() {
+            let saved = serde_json::from_slice::<Box<SavedVolume>>(&self.read(id, layout::VOLUME_RECORD)?);
+            return Ok(saved.ok().map(|volume| Description {
+                content: Content { series: vec![volume.series], volume: Some(volume), ..content },
+                record: None,
+                vms: Vec::new(),
             }));
         }
         if tag(VM_TAG).is_none() {
@@ -97,6 +108,9 @@ impl<'a> Describer<'a> {
 
 /// The settings of the VM in a backup.
 pub async fn record(app: &App, backup: &Backup) -> Result<VmBackup> {
+    if backup.content.vm.is_none() {
+        return Err(Failure::new(Code::WrongState, codes::backup_of_state(&backup.short_id()).worded()));
+    }
     let (connection, id) =
         (Connection::of(app, &app.raft.state().state, backup.repository, false)?, Id(backup.id.0));
     let _cancel = connection.cancel_on_drop();

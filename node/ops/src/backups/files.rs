@@ -37,12 +37,12 @@ pub struct Download {
     pub content: ByteStream,
 }
 
-/// Finds a backup of a VM whose data the caller may read.
+/// Finds a backup of a VM or a volume whose data the caller may read.
 pub async fn readable(app: &App, caller: &Caller, project: &Project, reference: &str) -> Result<Backup> {
     caller.require(AccessRole::Operator, "reading a backup")?;
     let backup = find(&app.raft.read(READ_TIMEOUT).await?.state, project, reference)?.clone();
     notes::download(Kind::Backup, &backup.short_id());
-    match backup.content.vm {
+    match backup.content.item() {
         Some(_) => Ok(backup),
         None => Err(Failure::new(Code::WrongState, codes::backup_of_state(&backup.short_id()).worded())),
     }
@@ -63,8 +63,13 @@ pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) 
             "must be an absolute path in the guest, of at most 4096 bytes",
         ));
     }
-    let record = record(app, backup).await?;
-    let names: Vec<_> = record.volumes.iter().map(|volume| volume.name.as_str()).collect();
+    let (name, names, volume) = match &backup.content.volume {
+        Some(it) => (it.name.clone(), vec![it.name.clone()], volume.as_ref().or(Some(&it.name))),
+        None => {
+            let record = record(app, backup).await?;
+            (record.vm.name, record.volumes.into_iter().map(|it| it.name).collect(), volume.as_ref())
+        }
+    };
     let position = |name: &String| {
         let known = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
         names.iter().position(|known| known == name).ok_or_else(|| {
@@ -72,12 +77,8 @@ pub async fn guest_file(app: &Shared, backup: &Backup, query: &BackupFileQuery) 
         })
     };
     let (disk, scratch) =
-        (layout::disk(volume.as_ref().map(position).transpose()?), app.hypervisor.vm_root().to_owned());
-    let copy = format!(
-        "restore a copy with `holm backup restore {} --name {}-copy`",
-        backup.short_id(),
-        record.vm.name
-    );
+        (layout::disk(volume.map(position).transpose()?), app.hypervisor.vm_root().to_owned());
+    let copy = format!("restore a copy with `holm backup restore {} --name {name}-copy`", backup.short_id());
     let query = query.clone();
     download(app, backup, disk, move |bytes, read_at| guest::open(read_at, bytes, &query, &scratch, &copy))
         .await

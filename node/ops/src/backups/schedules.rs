@@ -24,6 +24,15 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackupSchedule) -> 
 
     let created = perform(&app.raft, intent, Basis::Fresh, |state| {
         let settings = settings(state, intent, body)?;
+        let present = state.vault.schedules.get(&body.name).filter(|_| body.replace && body.keep.is_none());
+        if present.is_some_and(|it| KEEP.keeps_less_than(it.settings.keep)) {
+            let detail =
+                format!("schedule `{}` keeps more backups than the default, which would expire", body.name);
+            return Err(Failure::new(holm_api::Code::WrongState, detail).hint(format!(
+                "state how many backups to keep, or change only some settings with `holm backup schedule set {}`",
+                body.name
+            )));
+        }
         let repository = choose_repository(state, body.repository.as_deref())?.id;
         Ok(command(BackupChange::PutSchedule {
             name: body.name.clone(),

@@ -39,11 +39,13 @@ pub fn shown(state: &State, project: &Project, id: &str) -> Result<SiteRestore> 
     let vm = |it: &SiteVm| SiteRestoreVm {
         id: it.vm.map(|id| id.0),
         project: it.project.clone(),
-        name: it.name.clone(),
+        name: it.volume().unwrap_or(&it.name).to_owned(),
         state: it.state.as_str().to_owned(),
         backup: it.backup.map(|(_, id)| id.to_string()),
         operation: it.operation.map(|id| id.0),
         messages: it.messages.clone(),
     };
-    Ok(SiteRestore { id: site.id.0, vms: site.vms.values().map(vm).collect() })
+    let (volumes, vms): (Vec<_>, Vec<_>) = site.vms.values().partition(|it| it.volume().is_some());
+    let [vms, volumes] = [vms, volumes].map(|all| all.into_iter().map(vm).collect());
+    Ok(SiteRestore { id: site.id.0, vms, volumes })
 }

@@ -68,7 +68,17 @@ impl<'a> Renderer<'a> {
             warnings: operation.backup_run().map_or_else(|| restore_warnings(operation), backups::omissions),
             next_actions: Vec::new(),
         };
-        self.with_last_step(operation, shown)
+        self.with_last_step(operation, self.with_missed_volumes(operation, shown))
+    }
+
+    fn with_missed_volumes(&self, operation: &Operation, mut shown: api::Operation) -> api::Operation {
+        if let Some(result) = shown.result.as_mut().filter(|it| it.code == "succeeded")
+            && operation.backup_run().is_some_and(|run| backups::has_missed_volume(self.state, run))
+        {
+            result.message += ". Backups include detached volumes only after `holm cluster upgrade`";
+            (shown.state, result.code) = (api::OperationState::Failed, "incomplete".to_owned());
+        }
+        shown
     }
 
     /// The record of a job ends with its work on the disks. For users, the start of its VM belongs to it.

@@ -3,15 +3,16 @@
 use std::collections::BTreeMap;
 
 use holm_api::operation::OperationKind;
-use holm_api::{self as api, OperationState, text};
+use holm_api::{self as api, OperationState};
 use holm_model::access::AccessRole;
-use holm_model::backup::{SiteEnd, SiteRestore, SiteVmState};
+use holm_model::backup::{SiteEnd, SiteRestore, SiteVmState, VOLUME_PREFIX};
 use holm_model::command::{BackupChange, SiteRestoreChange};
 use holm_model::lost_disks::site_state;
 use holm_model::{Command, OperationId, State};
 use holm_raft::ProgressView;
 use uuid::Uuid;
 
+use super::backups::counted;
 use super::render::next_step_for_store;
 use super::rendered::Rendered;
 use crate::{Intent, Result, node_name, timestamp};
@@ -44,11 +45,7 @@ fn render(state: &State, site: &SiteRestore, live: &ProgressView) -> api::Operat
         description: "Restore all lost VMs".to_owned(),
         project: site.project().unwrap_or(holm_model::project::DEFAULT).to_owned(),
         target: api::OperationTarget { kind: "cluster".to_owned(), id, name },
-        details: site
-            .vms
-            .iter()
-            .map(|(name, vm)| (format!("VM {name}"), vm.state.as_str().to_owned()))
-            .collect(),
+        details: site.vms.iter().map(|(name, vm)| (label(name), vm.state.as_str().to_owned())).collect(),
         actor: site.actor.clone(),
         node: state.leadership.filter(|_| is_running).map(|leader| node_name(state, leader.node)),
         cell: None,
@@ -70,6 +67,13 @@ fn render(state: &State, site: &SiteRestore, live: &ProgressView) -> api::Operat
     }
 }
 
+fn label(name: &str) -> String {
+    match name.contains(VOLUME_PREFIX) {
+        true => format!("volume {}", name.replace(VOLUME_PREFIX, "")),
+        false => format!("VM {name}"),
+    }
+}
+
 fn progress(state: &State, site: &SiteRestore, live: &ProgressView) -> api::OperationProgress {
     let done = site.vms.values().filter(|vm| vm.state.is_final()).count();
     let (step, message) = match site.vms.len() {
@@ -84,16 +88,21 @@ fn progress(state: &State, site: &SiteRestore, live: &ProgressView) -> api::Oper
 }
 
 fn result(site: &SiteRestore, end: &SiteEnd) -> api::OperationResult {
-    let restored = site.vms.values().filter(|vm| vm.state == SiteVmState::Restored).count();
-    let done = format!("Holm restored {}", text::count(restored, "VM"));
+    let restored = Vec::from_iter(site.vms.values().filter(|vm| vm.state == SiteVmState::Restored));
+    let volumes = restored.iter().filter(|it| it.volume().is_some()).count();
+    let done = format!("Holm restored {}", counted(restored.len() - volumes, volumes));
     let (code, argument, message) = match end {
         SiteEnd::Finished { awaiting } if awaiting.is_empty() => {
-            ("succeeded", None, format!("{done}. No other VM awaits its data"))
+            ("succeeded", None, format!("{done}. No other VM or volume awaits its data"))
         }
         SiteEnd::Finished { awaiting } => {
-            let names = awaiting.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
-            let outcome = match restored {
-                0 => "Holm could not restore these VMs".to_owned(),
+            let names = awaiting
+                .iter()
+                .map(|it| if it.contains(VOLUME_PREFIX) { label(it) } else { it.clone() })
+                .collect::<Vec<_>>()
+                .join(", ");
+            let outcome = match restored.len() {
+                0 => "Holm could not restore these".to_owned(),
                 _ => format!("{done}, but not these"),
             };
             let message = format!("{outcome}: {names}. Fix the causes in the warnings. {REPEAT}");

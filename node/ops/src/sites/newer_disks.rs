@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use holm_api::site::{Action, ApplyOptions, Effect, SiteChange};
-use holm_model::backup::Backup;
+use holm_model::backup::{Backup, VOLUME_PREFIX};
 use holm_model::names::qualified_name;
 use holm_model::node_files::OrphanKind;
 use holm_model::trash::{Cause, Stage};
@@ -64,6 +64,15 @@ pub fn forgotten(
     warnings.extend(created("volumes/").filter(|_| is_outdated).map(|name| {
         format!("volume {name} is new and empty. If the cell had it before it was restored or recovered, its data is missing")
     }));
+    for name in created("volumes/") {
+        obstacles.extend(unrestored_backup(state, project, &format!("{VOLUME_PREFIX}{name}")).map(|backup| {
+            format!(
+                "volume {name} would be empty, but has a backup that was not restored. Run `holm backup restore --all` in the \
+                 cell, or give the data up with `holm backup delete {} --force`",
+                backup.short_id()
+            )
+        }));
+    }
     for name in created("vms/") {
         let mut orphans = state.files.values().flat_map(|it| &it.orphans);
         if let Some(backup) = unrestored_backup(state, project, name) {
@@ -98,7 +107,11 @@ pub fn forgotten(
 fn unrestored_backup<'a>(state: &'a State, project: &str, name: &str) -> Option<&'a Backup> {
     let restores = state.vault.site_restores.values().filter(|it| !it.vms.is_empty() && it.covers(project));
     let vm = restores.max_by_key(|it| it.began)?.vms.get(&qualified_name(project, name))?;
-    state.vault.catalog.get(&vm.backup?).filter(|it| vm.state.lacks_data() && it.vm() != vm.vm)
+    state
+        .vault
+        .catalog
+        .get(&vm.backup?)
+        .filter(|it| vm.state.lacks_data() && (vm.volume().is_some() || it.vm() != vm.vm))
 }
 
 /// Whether a running node has yet to report its disks to the restored cell.

@@ -3,7 +3,7 @@
 //! If a restore awaits the disk, the upload is the work of that operation. It reports progress, stops when the operation is
 //! cancelled, and completes the operation even if the client has gone by then.
 
-mod download;
+pub mod download;
 pub mod fetch;
 mod receive;
 mod target;

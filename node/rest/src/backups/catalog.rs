@@ -14,7 +14,7 @@ use holm_macros::documented;
 use holm_model::backups::covers;
 use holm_model::names::qualified_name;
 use holm_node_base::app::Shared;
-use holm_node_ops::backups::{catalog, choice, render};
+use holm_node_ops::backups::{catalog, choice, render, volumes};
 use holm_node_ops::{Project, Result, Snapshot};
 use holm_node_server::{
     Answer, Change, Keys, Named, NoBody, ProjectHeader, Query, Route, WriteHeaders, route,
@@ -72,7 +72,7 @@ async fn show_backup(
 ///
 /// This is the newest intact backup of the VM's data. The VM may have been deleted.
 #[documented(get, path = "/v1/backups/{backup}/choice", tag = "backups",
-    params(("backup" = String, Path, description = "Name or id of a VM, or id of a backup"), BackupChoiceQuery, ProjectHeader),
+    params(("backup" = String, Path, description = "Name or id of a VM, name of a detached volume, or id of a backup"), BackupChoiceQuery, ProjectHeader),
     responses((status = 200, body = BackupChoice)))]
 async fn choose_backup(
     State(app): State<Shared>,
@@ -81,7 +81,10 @@ async fn choose_backup(
     Query(query): Query<BackupChoiceQuery>,
 ) -> Result<Answer<BackupChoice>> {
     let read = Snapshot::take(&app.raft, Consistency::Linearizable).await?;
-    let (backup, warnings) = choice::choose(read.state(), &project, &name, &query)?;
+    let (backup, warnings) = match volumes::choose(read.state(), &project, &name, &query)? {
+        Some(backup) => (backup, Vec::new()),
+        None => choice::choose(read.state(), &project, &name, &query)?,
+    };
     Ok(Answer::read(&read, BackupChoice { backup: render::backup(read.state(), backup), warnings }))
 }
 

@@ -12,12 +12,13 @@ use holm_api::{Operation, header};
 use holm_macros::documented;
 use holm_model::TrashId;
 use holm_node_base::app::Shared;
-use holm_node_ops::{Intent, Result, check_is_own, restores};
+use holm_node_ops::backups::{catalog, volumes};
+use holm_node_ops::{Failure, Intent, READ_TIMEOUT, Result, check_is_own, restores};
 use holm_node_server::{Answer, Change, Named, Query, Route, WriteHeaders, route};
 use holm_vmm::storage::RestoreSpace;
 use serde::Deserialize;
 
-use crate::operations::begun_with;
+use crate::operations::{self, begun_with};
 
 pub fn routes() -> Vec<Route> {
     vec![
@@ -56,7 +57,7 @@ async fn create_restore(
 /// Restore a backup as a new VM, or give its disks to the VM that it was made of.
 ///
 /// This is `POST /v1/restores` with `backup`. If the cluster lacks the VM's image, the node imports it from the backup before
-/// it responds.
+/// it responds. The backup of a detached volume becomes a new volume, or fills one that has no data.
 #[documented(post, path = "/v1/backups/{backup}/restore", tag = "backups",
     params(("backup" = String, Path, description = "Id or its first digits, optionally after `REPOSITORY:`"), WriteHeaders),
     request_body = RestoreBackup,
@@ -114,6 +115,17 @@ async fn respond(
     }
     if is_dry_run {
         holm_node_base::audit::notes::dry_run();
+    }
+    if let Some(reference) = body.backup.as_ref().filter(|_| body.record.is_none())
+        && let Ok(backup) =
+            catalog::find(&app.raft.read(READ_TIMEOUT).await?.state, &intent.project, reference)
+        && backup.content.volume.is_some()
+    {
+        if is_dry_run {
+            return Err(Failure::invalid_query("dry_run", "is not available for the backup of a volume"));
+        }
+        let accepted = volumes::restore(app, intent, backup, &body.options).await?;
+        return Ok(operations::begun(app, &accepted).await?.into_response());
     }
     let (intent, request) = restores::resolve(app, intent, body).await?;
     if is_dry_run {

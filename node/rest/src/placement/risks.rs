@@ -1,6 +1,7 @@
 //! `/v1/risks` and `/v1/vms/{vm}/risk`: the results for each VM of the loss of its node, its disk or the site.
 
 use std::collections::BTreeSet;
+use std::ops::RangeBounds;
 
 use axum::extract::State;
 use axum::http::StatusCode;
@@ -8,8 +9,10 @@ use holm_api::risk::{AcceptRisk, RevokeRisk, VmRisk};
 use holm_api::{List, ProjectListQuery, ReadQuery};
 use holm_macros::documented;
 use holm_model::backups::covers;
-use holm_model::{Kind, Outcome, State as Model, VmId};
+use holm_model::backups::volumes::{is_detached, of_item};
+use holm_model::{Kind, Outcome, State as Model, Timestamp, VmId};
 use holm_node_base::app::{App, Shared};
+use holm_node_ops::backups::volumes::find_detached;
 use holm_node_ops::{Accepted, Failure, Project, Result, Snapshot, risks, run_blocking};
 use holm_node_server::page::Page;
 use holm_node_server::{Answer, Change, Named, ProjectHeader, Query, Route, WriteHeaders, route};
@@ -26,7 +29,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// List the risks of the VMs.
+/// List the risks of the VMs, and of the volumes that no VM has.
 ///
 /// The VMs of cells have the status `unknown` here. A request for one of them goes to its cell.
 #[documented(get, path = "/v1/risks", tag = "risks", params(ProjectListQuery, ProjectHeader),
@@ -53,11 +56,15 @@ async fn list(
             .vms()
             .range(page.keys())
             .filter(|(_, vm)| is_listed(vm.project()) && project.covers(state, vm.site()));
-        let ids: BTreeSet<VmId> = own.map(|(id, _)| *id).chain(of_cells.map(|(id, _)| *id)).collect();
+        let mut ids: BTreeSet<VmId> = own.map(|(id, _)| *id).chain(of_cells.map(|(id, _)| *id)).collect();
+        let volumes = state.volumes.values();
+        let volumes = volumes
+            .filter(|it| !project.has_cell_limit() && is_listed(&it.project) && is_detached(state, it));
+        ids.extend(volumes.map(|it| VmId(it.id.0)).filter(|id| page.keys().contains(id)));
         let mut assessor = Assessor::new(state, &voters, now);
-        let rest = ids.into_iter().filter_map(|id| match state.vms.get(&id) {
-            Some(vm) => Some((id, risks::shown(state, &mut assessor, vm, now))),
-            None => state.cells.vms().get(&id).map(|vm| (id, risks::of_cell_vm(vm))),
+        let rest = ids.into_iter().filter_map(|id| {
+            let own = assess(state, &mut assessor, id, now);
+            Some((id, own.or_else(|| state.cells.vms().get(&id).map(risks::of_cell_vm))?))
         });
         page.cut(state.revision, rest)
     })
@@ -67,7 +74,7 @@ async fn list(
 
 /// Show the results for a VM of the loss of its node, its disk or the site.
 #[documented(get, path = "/v1/vms/{vm}/risk", tag = "risks",
-    params(("vm" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader),
+    params(("vm" = String, Path, description = "Name or id of a VM or of a detached volume"), ReadQuery, ProjectHeader),
     responses((status = 200, body = VmRisk)))]
 async fn show(
     State(app): State<Shared>,
@@ -76,7 +83,10 @@ async fn show(
     Query(query): Query<ReadQuery>,
 ) -> Result<Answer<VmRisk>> {
     let read = Snapshot::take(&app.raft, query.consistency).await?;
-    let vm = project.find_vm(read.state(), &name.0)?.id;
+    let vm = match find_detached(read.state(), &project, &name.0).filter(|_| !project.has_cell_limit()) {
+        Some(volume) => VmId(volume?.id.0),
+        None => project.find_vm(read.state(), &name.0)?.id,
+    };
     let risk = assessed(&app, read.state(), vm)
         .await?
         .ok_or_else(|| Failure::not_found(Kind::Vm, name.0.as_str()))?;
@@ -122,9 +132,13 @@ async fn changed(app: &App, accepted: &Accepted) -> Result<Answer<VmRisk>> {
 
 async fn assessed(app: &App, state: &Model, vm: VmId) -> Result<Option<VmRisk>> {
     let (state, voters, now) = (Box::new(state.clone()), voters(app), app.raft.now());
-    run_blocking(move || {
-        let mut assessor = Assessor::new(&state, &voters, now);
-        state.vms.get(&vm).map(|vm| risks::shown(&state, &mut assessor, vm, now))
-    })
-    .await
+    run_blocking(move || assess(&state, &mut Assessor::new(&state, &voters, now), vm, now)).await
+}
+
+/// `id` can be the UUID of a volume.
+fn assess(state: &Model, assessor: &mut Assessor<'_>, id: VmId, now: Timestamp) -> Option<VmRisk> {
+    match state.vms.get(&id) {
+        Some(vm) => Some(risks::shown(state, assessor, vm, now)),
+        None => of_item(state, id).map(|volume| risks::of_volume(state, assessor, volume, now)),
+    }
 }

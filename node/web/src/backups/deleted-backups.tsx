@@ -14,7 +14,8 @@ import { SearchedTable } from '../widgets/searched-table';
 import { RowAction } from '../widgets/table';
 import { ofBackup, referenceOf } from './backup-panels';
 
-function subjectOf({ project, vm }: Backup): string {
+function subjectOf({ project, vm, volume }: Backup): string {
+  if (volume) return `volume ${project}/${volume}`;
   return vm ? `${project}/${vm}` : 'the cluster state';
 }
 

@@ -58,7 +58,8 @@ function LazyPanel({ vm }: { vm: VmRisk }): VNode {
 function Risks({ risks }: { risks: VmRisk[] }): VNode {
   const sorted = Object.keys(STATUSES).flatMap((status) => risks.filter((vm) => vm.status === status));
   const rows = param('risks') === 'all' ? sorted : sorted.slice(0, FOLDED_ROWS);
-  const nameOf = ({ project, name }: VmRisk): string => (project === 'default' ? name : `${project}/${name}`);
+  const nameOf = ({ project, name, is_volume }: VmRisk): string =>
+    `${is_volume ? 'volume:' : ''}${project === 'default' ? name : `${project}/${name}`}`;
   const stayOff = risks.filter((vm) => vm.stays_off_after_crash).map(nameOf);
   return (
     <>

@@ -15,7 +15,7 @@ import { Prose, Time } from '../widgets/prose';
 import { STATUSES } from './status';
 
 /** Reads the VM again, because only that request reaches its cell. */
-export function RiskPanel({ vm: { id, name, project, status } }: { vm: VmRisk }): VNode {
+export function RiskPanel({ vm: { id, name, project, status, is_volume } }: { vm: VmRisk }): VNode {
   const target = { path: { vm: id }, project };
   const query = useQuery(`risk ${id}`, (signal) => read('/v1/vms/{vm}/risk', { ...target, signal }));
   const [reason, setReason] = useState('');
@@ -30,7 +30,8 @@ export function RiskPanel({ vm: { id, name, project, status } }: { vm: VmRisk })
       <Loaded query={query}>{() => all.map((risk) => <Loss key={risk.loss} risk={risk} />)}</Loaded>
     </IsInCell.Provider>
   );
-  if (!may('POST /v1/vms/{vm}/risk/accept', { project })) return <InfoPanel title={title}>{details}</InfoPanel>;
+  const mayAccept = !is_volume && may('POST /v1/vms/{vm}/risk/accept', { project });
+  if (!mayAccept) return <InfoPanel title={title}>{details}</InfoPanel>;
 
   async function submit(): Promise<undefined> {
     if (isRevoking) await write('post', '/v1/vms/{vm}/risk/revoke', { ...target, body: {} });

@@ -12,6 +12,7 @@ mod series;
 mod site;
 mod succession;
 mod turn;
+mod volume;
 
 pub(super) use self::repository::check_limits;
 use crate::apply::context::{Cx, check_expected, not_found};
@@ -212,8 +213,11 @@ impl Cx<'_> {
             .expect("schedules and running operations have a repository")
     }
 
-    /// Clears the failures of single VMs in a repository.
+    /// Clears the failures of single VMs and volumes in a repository.
     fn clear_vm_failures(&mut self, repository: RepositoryId) {
+        if let Some(it) = self.state.vault.repositories.get_mut(&repository) {
+            it.problems.volumes.clear();
+        }
         for vm in self.state.vault.results.keys().copied().collect::<Vec<_>>() {
             self.change_results(vm, |results| drop(results.failures.remove(&repository)));
         }

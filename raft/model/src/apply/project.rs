@@ -54,12 +54,8 @@ impl Cx<'_> {
         let mut by = self.users_of_project(&name);
         if by.is_empty() {
             // The operators of a later project with this name could otherwise read the backups.
-            let backups = self
-                .state
-                .vault
-                .catalog
-                .values()
-                .filter(|it| it.content.vm.as_ref().is_some_and(|vm| vm.project == name));
+            let backups =
+                self.state.vault.catalog.values().filter(|it| it.content.project() == Some(name.as_str()));
             by = first_ten(&mut backups.map(|backup| codes::user_backup(&backup.short_id())));
         }
         if !by.is_empty() {

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::records::backup::{
     Backup, Content, Date, Limits, Location, Protection, SavedVms, ScheduleSettings, SiteOperator, SiteVm,
+    VolumeRestore,
 };
 use crate::values::id::{NodeId, OperationId, RepositoryId, Revision, Timestamp, VmId, WriterId};
 use crate::values::secret::{Digest, Secret};
@@ -153,11 +154,12 @@ pub enum ScheduleCause {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackupRequest {
+    /// With `Feature::DetachedBackups`, an id can be that of a volume.
     SaveVms {
         vms: Vec<VmId>,
         max_pause_s: u32,
     },
-    /// All VMs and the cluster state.
+    /// All VMs, the detached volumes and the cluster state.
     SaveAll {
         max_pause_s: u32,
     },
@@ -172,6 +174,7 @@ pub enum BackupRequest {
     Scan {
         writer: Option<WriterId>,
     },
+    RestoreVolume(Box<VolumeRestore>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -195,6 +198,17 @@ pub enum BackupReport {
         last_sequence: u64,
         is_ahead: bool,
     },
+}
+
+impl BackupReport {
+    pub(crate) fn is_about_volume(&self) -> bool {
+        match self {
+            Self::End(TurnEnd::VolumeRestored) => true,
+            Self::End(TurnEnd::Saved { content, .. }) => content.volume.is_some(),
+            Self::Found { backups, .. } => backups.iter().any(|it| it.content.volume.is_some()),
+            _ => false,
+        }
+    }
 }
 
 /// The texts come from the node.
@@ -233,6 +247,8 @@ pub enum TurnEnd {
     StoreFull(String),
     /// The store is full, and no other data may give way, because the backup is not known to fit then.
     DoesNotFit(String),
+    /// The file of the volume is complete and durable.
+    VolumeRestored,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -20,3 +20,9 @@ pub enum RiskChange {
         losses: BTreeSet<LossKind>,
     },
 }
+
+impl RiskChange {
+    pub(crate) fn has_extent(&self) -> bool {
+        matches!(self, Self::Accept { risks, .. } if risks.values().any(|it| it.extent.is_some()))
+    }
+}

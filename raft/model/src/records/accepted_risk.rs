@@ -1,10 +1,10 @@
 //! The risks of a VM that an administrator has accepted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::values::id::{Timestamp, VolumeId};
+use crate::values::id::{DiskId, Timestamp, VolumeId};
 
 /// The part that is permanently lost: the VM's node with its disks, only the disk of that node, or the whole site.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -69,11 +69,28 @@ pub enum Weakness {
 pub struct Exposure {
     pub data: DataAtRisk,
     pub weaknesses: BTreeSet<Weakness>,
+    /// None in an acceptance from before `Feature::RiskExtent`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub extent: Option<Extent>,
+}
+
+/// The data that a loss would cost.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    /// The size in GiB of each disk that would be lost completely. That of a shared volume is unknown, and counts as 0.
+    pub disks: BTreeMap<DiskId, u64>,
+    /// The time to which the other disks would return.
+    pub backup_at: Option<Timestamp>,
 }
 
 impl Exposure {
     pub fn is_risk(&self) -> bool {
         self.data > DataAtRisk::SinceBackup || !self.weaknesses.is_empty()
+    }
+
+    /// Whether `data` alone does not tell how many disks would be lost. Without an extent, it stands for one.
+    pub fn needs_extent(&self) -> bool {
+        self.data == DataAtRisk::SomeDisks && self.extent.as_ref().is_some_and(|it| it.disks.len() > 1)
     }
 }
 

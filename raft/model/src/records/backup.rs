@@ -7,6 +7,7 @@ mod removed;
 mod repository;
 mod run;
 mod schedule;
+mod volume;
 
 use std::collections::BTreeMap;
 
@@ -19,6 +20,7 @@ pub use self::repository::{
 };
 pub use self::run::{Drill, Item, Omission, Run, Save, Task, Turn};
 pub use self::schedule::{Retention, Retry, Schedule, ScheduleSettings};
+pub use self::volume::{SavedVolume, VOLUME_PREFIX, VolumeRestore};
 use crate::values::id::{ClusterId, DiskId, RepositoryId, Timestamp, VmId};
 use crate::values::secret::Digest;
 
@@ -60,7 +62,7 @@ pub struct Backup {
 pub struct Content {
     /// The cluster that made it.
     pub cluster: Option<ClusterId>,
-    /// None for the cluster state.
+    /// None for the cluster state, and for a detached volume.
     pub vm: Option<SavedVm>,
     /// None for a backup on request, which retention never removes.
     pub schedule: Option<String>,
@@ -87,6 +89,21 @@ pub struct Content {
     /// The [series](crate::disk_series) of the root disk, the volumes and the images. Empty before cluster version 8.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub series: Vec<DiskId>,
+    /// Set for a backup of one detached volume. It needs `Feature::DetachedBackups`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub volume: Option<Box<SavedVolume>>,
+}
+
+impl Content {
+    /// The [`Item`] that it has saved.
+    pub fn item(&self) -> Option<VmId> {
+        self.vm.as_ref().map(|vm| vm.id).or(self.volume.as_ref().map(|volume| VmId(volume.id.0)))
+    }
+
+    /// None for the cluster state.
+    pub fn project(&self) -> Option<&str> {
+        self.vm.as_ref().map(|vm| vm.project.as_str()).or(self.volume.as_ref().map(|it| it.project.as_str()))
+    }
 }
 
 /// The [series](crate::disk_series) of a disk that has been replaced.

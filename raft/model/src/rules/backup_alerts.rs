@@ -3,11 +3,11 @@
 use crate::records::alert::{AlertKind, NO_BACKUP_TAG};
 use crate::records::backup::{DAY_MS, NO_DRILL_TAG, Repository, Schedule};
 use crate::records::vm::Vm;
-use crate::rules::backups::drill_candidate;
+use crate::rules::backups::{drill_candidate, volumes};
 use crate::rules::names::qualified_name;
 use crate::state::replicated::State;
 use crate::values::codes;
-use crate::values::id::{RepositoryId, Timestamp};
+use crate::values::id::{RepositoryId, Timestamp, VolumeId};
 use crate::values::message::Message;
 
 /// Every schedule runs daily, so work is overdue when it has missed a whole further day.
@@ -17,6 +17,10 @@ pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: Reposit
     let Repository { name, writer, problems, checked_at, .. } = state.vault.repositories.get(&id)?;
     let overdue = |every_ms: u64, latest: &dyn Fn(&Schedule) -> Option<Timestamp>, schedule: &Schedule| {
         now.since_ms(latest(schedule).unwrap_or_default().max(schedule.created_at)) > every_ms + GRACE_MS
+    };
+    let of_volume = |(id, cause): (&VolumeId, &String)| {
+        let volume = state.volumes.get(id).filter(|it| !it.is_lost() && volumes::needs_backup(state, it))?;
+        Some(codes::alert_volume_backup_failed(&qualified_name(&volume.project, &volume.name), name, cause))
     };
     let mut schedules = state.vault.schedules_of(id);
     match kind {
@@ -28,7 +32,8 @@ pub fn of_repository(state: &State, now: Timestamp, kind: AlertKind, id: Reposit
             (None, Some(cause)) => Some(codes::alert_prune_failed(name, cause)),
             (None, None) => schedules
                 .find(|it| overdue(0, &|it| it.completed_at, it))
-                .map(|it| codes::alert_schedule_overdue(&it.name)),
+                .map(|it| codes::alert_schedule_overdue(&it.name))
+                .or_else(|| problems.volumes.iter().find_map(of_volume)),
         },
         AlertKind::BackupCheckFailed if problems.is_ahead => Some(codes::alert_store_ahead(name)),
         AlertKind::BackupCheckFailed => match &problems.check {

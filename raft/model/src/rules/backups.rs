@@ -1,5 +1,7 @@
 //! Decides which VMs a schedule covers, and which node works on a repository next.
 
+pub mod volumes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::records::alert::NO_BACKUP_TAG;
@@ -9,6 +11,7 @@ use crate::records::operation::Operation;
 use crate::records::vm::{Vm, VmStatus};
 use crate::state::replicated::State;
 use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId};
+use crate::values::version::Feature;
 
 /// A run that has lasted this long gives way to the next planned one.
 const RUN_MS_MAX: u64 = 23 * 3_600_000;
@@ -109,14 +112,18 @@ pub fn worker(state: &State, run: &Run) -> Option<NodeId> {
         match &run.task {
             Task::Save(save) => save.pending.front().and_then(|item| item.vm),
             Task::Drill(drill) => Some(drill.vm),
-            Task::Check { .. } | Task::Prune | Task::Scan { .. } => None,
+            Task::RestoreVolume(it) if is_up(state, it.volume.node) => return Some(it.volume.node),
+            Task::Check { .. } | Task::Prune | Task::Scan { .. } | Task::RestoreVolume(_) => None,
         },
     )
 }
 
 pub(crate) fn node_for(state: &State, vm: Option<VmId>) -> Option<NodeId> {
-    let holder =
-        vm.and_then(|vm| Some(state.vms.get(&vm)?.claim.as_ref()?.node)).filter(|node| is_up(state, *node));
+    let holder = vm.and_then(|id| match state.vms.get(&id) {
+        Some(vm) => Some(vm.claim.as_ref()?.node),
+        None => volumes::node_of(state, volumes::of_item(state, id)?),
+    });
+    let holder = holder.filter(|node| is_up(state, *node));
     holder.or_else(|| {
         state
             .nodes
@@ -175,8 +182,15 @@ pub fn in_use(state: &State) -> BTreeSet<String> {
         if let Some(Task::Drill(drill)) = operation.backup_run().map(|run| &run.task) {
             ids.insert(drill.backup.to_string());
         }
+        ids.extend(volumes::restore_in(operation).map(|it| it.backup.to_string()));
     }
     ids
+}
+
+/// The ids for [`SavedVms`](crate::backup::SavedVms).
+pub fn existing_items(state: &State) -> impl Iterator<Item = VmId> {
+    let volumes = state.volumes.values().filter(|_| state.supports(Feature::DetachedBackups));
+    state.vms.keys().copied().chain(volumes.filter(|it| !it.file.is_deleting).map(|it| VmId(it.id.0)))
 }
 
 /// The newest backup of the schedule's VM that has waited longest for a drill.

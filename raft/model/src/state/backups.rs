@@ -51,10 +51,10 @@ impl Backups {
         self.site_restores.values().find(|it| it.end.is_none())
     }
 
-    /// Whether a later backup of the cluster state no longer lists the VM of `backup`.
+    /// Whether a later backup of the cluster state no longer lists the VM or the volume of `backup`.
     pub fn was_deleted(&self, backup: &Backup) -> bool {
         let saved = &self.repositories[&backup.repository].saved_vms;
-        backup.vm().is_some_and(|vm| backup.sequence < saved.sequence && !saved.ids.contains(&vm))
+        backup.content.item().is_some_and(|vm| backup.sequence < saved.sequence && !saved.ids.contains(&vm))
     }
 
     pub fn find_repository(&self, name_or_id: &str) -> Option<&Repository> {
@@ -71,9 +71,10 @@ impl Backups {
         self.removed.range((id, Digest([0; 32]))..=(id, Digest([u8::MAX; 32]))).map(|(_, removed)| removed)
     }
 
-    /// The newest intact backup of a VM, or of the cluster state.
+    /// The newest intact backup of a VM, of a detached volume, or of the cluster state.
     pub fn newest_intact(&self, repository: RepositoryId, vm: Option<VmId>) -> Option<&Backup> {
-        let intact = self.in_repository(repository).filter(|it| it.vm() == vm && it.damage.is_none());
+        let intact =
+            self.in_repository(repository).filter(|it| it.content.item() == vm && it.damage.is_none());
         intact.max_by_key(|it| it.sequence)
     }
 

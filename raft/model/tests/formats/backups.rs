@@ -1,5 +1,6 @@
 //! The commands and records of the backups that the cluster makes itself.
 
+mod detached;
 mod full_stores;
 mod off_site;
 mod restore_records;
@@ -78,6 +79,7 @@ fn backup() -> Backup {
         freeze_problem: None,
         paused_ms: None,
         series: Vec::new(),
+        volume: None,
     };
     Backup { id: ID, repository: REPOSITORY, sequence: 0, content, damage: Some("a pack is missing".into()) }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use holm_model::accepted_risk::{AcceptedRisk, DataAtRisk, Exposure, LossKind, Weakness};
+use holm_model::accepted_risk::{AcceptedRisk, DataAtRisk, Exposure, Extent, LossKind, Weakness};
 use holm_model::command::RiskChange;
 use holm_model::{Command, Entry, State, Timestamp, VolumeId};
 
@@ -20,7 +20,7 @@ fn exposure() -> Exposure {
         Weakness::FailedDrill,
         Weakness::MissingImage,
     ];
-    Exposure { data: DataAtRisk::SomeDisks, weaknesses: weaknesses.into() }
+    Exposure { data: DataAtRisk::SomeDisks, weaknesses: weaknesses.into(), extent: None }
 }
 
 pub fn commands() -> Vec<Command> {
@@ -32,6 +32,17 @@ pub fn commands() -> Vec<Command> {
 fn revocation_is_read_and_written_unchanged() {
     let entry = entry(Command::ChangeRisks(RiskChange::Revoke { vm: vm(), losses: LossKind::ALL.into() }));
     let committed = committed("entry-ChangeRisks-revoke.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn extent_is_read_and_written_unchanged() {
+    let extent = Some(Extent { disks: [(vm().into(), 2)].into(), backup_at: Some(Timestamp(4)) });
+    let risks = [(LossKind::Site, Exposure { extent, ..exposure() })].into();
+    let entry =
+        entry(Command::ChangeRisks(RiskChange::Accept { vm: vm(), risks, reason: "a test VM".into() }));
+    assert_eq!(entry.proposal.command.needs_version(), 11);
+    let committed = committed("entry-ChangeRisks-extent.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }
 

@@ -87,6 +87,7 @@ fn success(run: &Run, n: u64) -> TurnEnd {
             TurnEnd::Pruned { forgotten: Vec::new(), dropped_packs: Vec::new(), stored_bytes: 0, summary }
         }
         Task::Drill(_) => TurnEnd::Drilled { summary },
+        Task::RestoreVolume(_) => TurnEnd::VolumeRestored,
         Task::Scan { .. } => TurnEnd::Scanned { indexes: Vec::new(), missing: vec![digest(n - 1)], summary },
     }
 }

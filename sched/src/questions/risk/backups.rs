@@ -1,5 +1,7 @@
 //! Finds the backup that would serve a VM best after a loss, and each reason to doubt it.
 
+mod volumes;
+
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -7,11 +9,12 @@ use std::net::{Ipv4Addr, Ipv6Addr};
 use holm_model::accepted_risk::{DataAtRisk, LossKind, Weakness};
 use holm_model::backup::{Backup, DAY_MS, Location, Repository};
 use holm_model::backups::{is_backup_of, is_misdated, lineage};
+use holm_model::disk::Disk;
 use holm_model::disk_series::{in_backup, last_with, of_disk, of_image};
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::vm::Vm;
-use holm_model::{State, Timestamp, VmId};
+use holm_model::{NodeId, State, Timestamp, VmId};
 
 use super::prospect::Prospect;
 
@@ -38,12 +41,9 @@ impl<'a> Catalog<'a> {
         let saved = lineage(self.state, vm.id).filter_map(|id| self.by_vm.get(&id)).flatten().copied();
         let saved: Vec<&Backup> = saved.filter(|it| is_backup_of(self.state, it, vm)).collect();
         let stored = saved.iter().filter_map(|backup| self.stored(vm, backup, loss));
-        let best = stored.chain(self.downloaded(vm, &saved)).min_by_key(|it| {
-            let is_old = it.exposure.weaknesses.contains(&Weakness::OldBackup);
-            (it.exposure.data, is_old, it.repository.is_none(), Reverse(it.backup_at))
-        });
-        let mut best = best.unwrap_or_else(|| {
+        let mut best = least_loss(stored.chain(self.downloaded(vm, &saved))).unwrap_or_else(|| {
             let mut none = Prospect::losing(DataAtRisk::All);
+            self.state.local_disks_of(vm).iter().for_each(|disk| none.loses_disk(disk.id, disk.size_gib));
             let lack = if saved.is_empty() { "no backup" } else { "no intact backup of its present disks" };
             none.note(format!("the VM has {lack}. {}", self.advice(vm)));
             none
@@ -54,7 +54,7 @@ impl<'a> Catalog<'a> {
         for (volume, disk) in self.state.local_volumes_of(vm).filter(|(volume, _)| volume.no_backup) {
             let last = last_with(self.state, disk.id, saved.iter().copied());
             let last = last.map(|it| format!(". Its last backup is {}", it.short_id()));
-            best.loses(DataAtRisk::SomeDisks);
+            best.loses_disk(disk.id, disk.size_gib);
             best.note(format!(
                 "the volume `{0}` is left out of backups{1}. To include it, run `holm volume set {0} --backup on`",
                 volume.name,
@@ -72,64 +72,64 @@ impl<'a> Catalog<'a> {
         format!("Run `holm backup create {name}`, and check that a schedule covers the VM")
     }
 
-    fn since(&self, vm: &Vm, at: Timestamp, is_partial: bool) -> Prospect {
-        let mut prospect = Prospect { backup_at: Some(at), ..Prospect::losing(DataAtRisk::SinceBackup) };
+    /// The result of a backup from `at` that lacks some disks.
+    fn since(&self, advice: &str, at: Timestamp, lacks: &[Disk]) -> Prospect {
+        let mut prospect = Prospect::losing(DataAtRisk::SinceBackup);
         let limit_ms = match self.state.alerts.policy.backup_max_age_s {
             0 => OLD_MS,
             seconds => u64::from(seconds) * 1_000,
         };
         if is_misdated(at, self.now) {
-            prospect.backup_at = None;
             let reason = "the backup is dated in the future, so its age is unknown. Check the clock";
-            prospect.weaken(Weakness::OldBackup, format!("{reason}. {}", self.advice(vm)));
-        } else if self.now.since_ms(at) > limit_ms {
-            prospect.weaken(Weakness::OldBackup, format!("the backup is old. {}", self.advice(vm)));
+            prospect.weaken(Weakness::OldBackup, format!("{reason}. {advice}"));
+        } else {
+            prospect.returns_to(at);
+            if self.now.since_ms(at) > limit_ms {
+                prospect.weaken(Weakness::OldBackup, format!("the backup is old. {advice}"));
+            }
         }
-        if is_partial {
-            let reason =
-                format!("the backup lacks a disk that was added or replaced later. {}", self.advice(vm));
+        lacks.iter().for_each(|disk| prospect.loses_disk(disk.id, disk.size_gib));
+        if !lacks.is_empty() {
+            let reason = format!("the backup lacks a disk that was added or replaced later. {advice}");
             prospect.weaken(Weakness::PartialBackup, reason);
         }
         prospect
     }
 
-    /// The number of the present local disks of `vm` that `backup` has, and the number that it lacks. Neither counts the
+    /// The present local disks of `vm` that `backup` has, and those that it lacks. Neither includes the
     /// volumes that are left out on purpose.
-    fn coverage(&self, vm: &Vm, backup: &Backup) -> (usize, usize) {
+    fn coverage(&self, vm: &Vm, backup: &Backup) -> (Vec<Disk>, Vec<Disk>) {
         let (mut disks, series) = (self.state.local_disks_of(vm), in_backup(backup));
         disks.retain(|disk| {
             !self.state.local_volumes_of(vm).any(|(it, own)| it.no_backup && own.id == disk.id)
         });
-        let has = disks.iter().filter(|disk| series.contains(&of_disk(self.state, disk.id))).count();
-        (has, disks.len() - has)
+        disks.into_iter().partition(|disk| series.contains(&of_disk(self.state, disk.id)))
     }
 
     fn stored(&self, vm: &Vm, backup: &Backup, loss: LossKind) -> Option<Prospect> {
         let (state, (has, lacks)) = (self.state, self.coverage(vm, backup));
-        if backup.damage.is_some() || (has == 0 && lacks > 0) {
+        if backup.damage.is_some() || (has.is_empty() && !lacks.is_empty()) {
             return None;
         }
         let repository = state.vault.repositories.get(&backup.repository)?;
-        let mut prospect = self.since(vm, backup.content.taken_at, lacks > 0);
+        let mut prospect = self.since(&self.advice(vm), backup.content.taken_at, &lacks);
         prospect.repository = Some(repository.id);
         doubt_repository(&mut prospect, repository, loss);
-        let own = vm.claim.as_ref().map(|claim| claim.node);
-        if loss == LossKind::Site || !state.nodes.values().any(|node| node.up && Some(node.id) != own) {
-            self.doubt_without_cluster(&mut prospect, vm, backup, repository);
+        if self.ends_cluster(loss, vm.claim.as_ref().map(|claim| claim.node)) {
+            self.doubt_sheet(&mut prospect, repository);
+            self.doubt_images(&mut prospect, vm, backup);
         }
         self.add_drill(&mut prospect, vm, backup);
         Some(prospect)
     }
 
     /// The repository's key and the images are lost with the last node.
-    fn doubt_without_cluster(
-        &self,
-        prospect: &mut Prospect,
-        vm: &Vm,
-        backup: &Backup,
-        repository: &Repository,
-    ) {
-        let (state, name, content) = (self.state, &repository.name, &backup.content);
+    fn ends_cluster(&self, loss: LossKind, own: Option<NodeId>) -> bool {
+        loss == LossKind::Site || !self.state.nodes.values().any(|node| node.up && Some(node.id) != own)
+    }
+
+    fn doubt_sheet(&self, prospect: &mut Prospect, repository: &Repository) {
+        let (state, name) = (self.state, &repository.name);
         if !repository.is_sheet_confirmed {
             let first =
                 if !state.supports(Feature::BackupSeries) { "`holm cluster upgrade`, and then " } else { "" };
@@ -139,6 +139,10 @@ impl<'a> Catalog<'a> {
             );
             prospect.weaken(Weakness::UnconfirmedSheet, reason);
         }
+    }
+
+    fn doubt_images(&self, prospect: &mut Prospect, vm: &Vm, backup: &Backup) {
+        let (state, content) = (self.state, &backup.content);
         let images = vm.spec.images().filter_map(|id| state.images.get(&id));
         let images: BTreeSet<_> = images.filter_map(|image| of_image(&image.sha256)).collect();
         if !content.left_out.is_empty() && images.iter().any(|image| !content.series.contains(image)) {
@@ -158,7 +162,7 @@ impl<'a> Catalog<'a> {
             return;
         }
         let proved = results.proved_backup.and_then(|id| vault.catalog.get(&(backup.repository, id)));
-        if proved.is_some_and(|it| it.damage.is_none() && self.coverage(vm, it).1 == 0) {
+        if proved.is_some_and(|it| it.damage.is_none() && self.coverage(vm, it).1.is_empty()) {
             prospect.drilled_at = results.drill_passed_at.filter(|at| !is_misdated(*at, self.now));
         }
     }
@@ -175,14 +179,22 @@ impl<'a> Catalog<'a> {
         } else {
             *state.vault.exported_at.get(&vm.id)?
         };
-        let is_partial = state.local_volumes_of(vm).any(|(it, _)| !it.no_backup && it.created_at > at);
-        let mut prospect = self.since(vm, at, is_partial);
+        let later = state.local_volumes_of(vm).filter(|(it, _)| !it.no_backup && it.created_at > at);
+        let lacks: Vec<Disk> = later.map(|(_, disk)| disk.clone()).collect();
+        let mut prospect = self.since(&self.advice(vm), at, &lacks);
         prospect.weaken(
             Weakness::Downloaded,
             "the backup was made with `holm vm backup`. Holm cannot check where its files are, or which disks they have",
         );
         Some(prospect)
     }
+}
+
+fn least_loss(prospects: impl Iterator<Item = Prospect>) -> Option<Prospect> {
+    prospects.min_by_key(|it| {
+        let is_old = it.exposure.weaknesses.contains(&Weakness::OldBackup);
+        (it.exposure.data, is_old, it.repository.is_none(), Reverse(it.backup_at))
+    })
 }
 
 fn doubt_repository(prospect: &mut Prospect, repository: &Repository, loss: LossKind) {

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use holm_model::accepted_risk::{DataAtRisk, Exposure, Weakness};
-use holm_model::{RepositoryId, Timestamp};
+use holm_model::accepted_risk::{DataAtRisk, Exposure, Extent, Weakness};
+use holm_model::{DiskId, RepositoryId, Timestamp};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prospect {
@@ -30,7 +30,7 @@ impl Prospect {
     pub(super) fn losing(data: DataAtRisk) -> Self {
         Self {
             returns: Return::StaysDown,
-            exposure: Exposure { data, weaknesses: BTreeSet::new() },
+            exposure: Exposure { data, weaknesses: BTreeSet::new(), extent: Some(Extent::default()) },
             backup_at: None,
             repository: None,
             drilled_at: None,
@@ -40,6 +40,17 @@ impl Prospect {
 
     pub(super) fn loses(&mut self, at_least: DataAtRisk) {
         self.exposure.data = self.exposure.data.max(at_least);
+    }
+
+    /// Records a disk that would be lost completely.
+    pub(super) fn loses_disk(&mut self, disk: DiskId, size_gib: u64) {
+        self.loses(DataAtRisk::SomeDisks);
+        self.exposure.extent.get_or_insert_default().disks.insert(disk, size_gib);
+    }
+
+    pub(super) fn returns_to(&mut self, backup_at: Timestamp) {
+        self.backup_at = Some(backup_at);
+        self.exposure.extent.get_or_insert_default().backup_at = Some(backup_at);
     }
 
     pub(super) fn note(&mut self, reason: impl Into<String>) {

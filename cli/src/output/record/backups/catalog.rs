@@ -1,6 +1,6 @@
 //! The output for single backups.
 
-use holm_api::backups::{Backup, BackupRemoval, RemovalCause};
+use holm_api::backups::{Backup, BackupRemoval, RemovalCause, VOLUME_PREFIX};
 use holm_api::text::{self, Now};
 
 use super::{ago, or_dash};
@@ -34,7 +34,10 @@ impl Record for Backup {
         };
         vec![
             self.short_id().to_owned(),
-            self.vm.clone().unwrap_or_else(|| STATE.to_owned()),
+            match (&self.vm, &self.volume) {
+                (_, Some(volume)) => format!("{VOLUME_PREFIX}{volume}"),
+                (vm, None) => vm.as_deref().unwrap_or(STATE).to_owned(),
+            },
             format!("{}Z", self.taken_at.0.split(['.', 'Z']).next().unwrap_or_default()),
             text::bytes(self.data_bytes),
             text::bytes(self.uploaded_bytes),
@@ -47,7 +50,10 @@ impl Record for Backup {
     fn detail(&self, now: Now) -> String {
         let mut fields = vec![
             field("Id", &self.id),
-            field("VM", self.vm.as_deref().unwrap_or(STATE)),
+            match &self.volume {
+                Some(volume) => field("Volume", volume),
+                None => field("VM", self.vm.as_deref().unwrap_or(STATE)),
+            },
             field("VM id", or_dash(self.vm_id)),
             field("Project", or_dash(self.project.as_ref())),
             field("Repository", &self.repository),

@@ -10,6 +10,7 @@ use holm_node_ops::operations::result_message;
 use holm_wording::Worded;
 
 use super::survey::{self, failed};
+use super::volumes;
 
 /// The restores share the link to the repository.
 const RESTORES_AT_ONCE: usize = 4;
@@ -50,8 +51,13 @@ pub fn next(state: &State, site: &SiteRestore) -> Option<Next> {
         return None;
     }
     let is_new = |vm: &SiteVm| !site.vms.contains_key(&qualified_name(&vm.project, &vm.name));
-    let new: Vec<SiteVm> = survey::all(state, site).into_iter().filter(is_new).take(VMS_PER_ENTRY).collect();
-    if new.is_empty() { Some(Next::Propose(SiteRestoreStep::Finish)) } else { record(new) }
+    for find in [survey::all, volumes::all] {
+        let new: Vec<SiteVm> = find(state, site).into_iter().filter(is_new).take(VMS_PER_ENTRY).collect();
+        if !new.is_empty() {
+            return record(new);
+        }
+    }
+    Some(Next::Propose(SiteRestoreStep::Finish))
 }
 
 /// None while the operation is running.
@@ -86,6 +92,7 @@ fn ended(state: &State, vm: &SiteVm) -> Option<SiteVm> {
     let result = outcome(state, vm.operation.and_then(|id| state.operations.get(&id)));
     Some(match result.or_else(|| obstacle(state, vm).map(Err))? {
         Ok(()) => SiteVm { state: SiteVmState::Restored, ..vm.clone() },
+        Err(cause) if vm.volume().is_some() => volumes::failed(vm.clone(), &cause),
         Err(cause) => failed(vm.clone(), &cause),
     })
 }

@@ -222,6 +222,13 @@ fn summary<'a>(
         if later_vms.is_none() && snapshot.tags.iter().any(|it| it == STATE_TAG) {
             later_vms = description.as_ref().map(|it| it.vms.clone());
         }
+        if let Some(content) = description.as_ref().map(|it| &it.content)
+            && let Some(volume) = &content.volume
+            && later_vms.as_ref().is_none_or(|all| all.contains(&VmId(volume.id.0)))
+            && ids.insert(volume.id.0)
+        {
+            download_bytes += content.data_bytes;
+        }
         let Some(Content { vm: Some(vm), taken_at, data_bytes, chunk_bytes, series, .. }) =
             description.map(|it| it.content)
         else {

@@ -18,7 +18,7 @@ pub struct Download {
     pub backup: Id,
     pub vm: VmId,
     /// The volumes come first, in the order of the backup.
-    pub parts: Vec<Part>,
+    pub(super) parts: Vec<Part>,
     /// Their names, and their positions in the backup.
     pub volumes: Vec<(String, usize)>,
     /// None for a salvage, which must read everything to list its losses.
@@ -81,7 +81,8 @@ impl Download {
     }
 }
 
-fn copy(file: &mut FileReader, disk: &mut NewDisk, progress: &dyn Fn(u64)) -> Result<(), ReadError> {
+/// Continues `disk` with the open file of a backup.
+pub fn copy(file: &mut FileReader, disk: &mut NewDisk, progress: &dyn Fn(u64)) -> Result<(), ReadError> {
     file.resume_at(disk.offset());
     let mut saved_at = Instant::now();
     loop {

@@ -1,14 +1,14 @@
 //! Applies the retention of a schedule. It follows a check that has passed, so that only verified backups replace older ones.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::apply::context::Cx;
-use crate::records::backup::{Backup, NO_DRILL_TAG, RemovalCause, Schedule};
-use crate::rules::backups::{in_use, is_backup_of, lineage};
+use crate::records::backup::{Backup, NO_DRILL_TAG, RemovalCause, Retention, Schedule};
+use crate::rules::backups::{in_use, is_backup_of, lineage, volumes};
 use crate::rules::disk_series::last_backups;
 use crate::rules::retention::expired;
 use crate::state::replicated::State;
-use crate::values::id::VmId;
+use crate::values::id::{DiskId, VmId};
 use crate::values::secret::Digest;
 use crate::values::version::Feature;
 
@@ -33,10 +33,11 @@ impl Cx<'_> {
 /// The backups of deleted VMs are in no series, and stay.
 fn doomed(state: &State, schedule: &Schedule, follows_disks: bool) -> Vec<Digest> {
     let mut by_vm: BTreeMap<Option<VmId>, Vec<&Backup>> = BTreeMap::new();
-    for backup in state.vault.in_repository(schedule.repository) {
-        if backup.content.schedule.as_ref() == Some(&schedule.name) {
-            by_vm.entry(backup.vm()).or_default().push(backup);
-        }
+    let all = state.vault.in_repository(schedule.repository);
+    let scheduled: Vec<&Backup> =
+        all.filter(|it| it.content.schedule.as_ref() == Some(&schedule.name)).collect();
+    for backup in scheduled.iter().filter(|it| it.content.volume.is_none()) {
+        by_vm.entry(backup.vm()).or_default().push(backup);
     }
     let keep = schedule.settings.keep;
     let mut ids = expired(by_vm.remove(&None).unwrap_or_default(), keep);
@@ -52,7 +53,24 @@ fn doomed(state: &State, schedule: &Schedule, follows_disks: bool) -> Vec<Digest
         let last = if follows_disks { last_backups(state, vm, &series) } else { Default::default() };
         ids.extend(expired(series, keep).into_iter().filter(|id| Some(*id) != proved && !last.contains(id)));
     }
+    ids.extend(doomed_of_volumes(state, &scheduled, keep));
     let in_use = in_use(state);
     ids.retain(|id| !in_use.contains(&id.to_string()));
     ids
+}
+
+/// The backups of a VM also take the places of a volume that it has got. The backups of a deleted volume stay.
+fn doomed_of_volumes(state: &State, scheduled: &[&Backup], keep: Retention) -> Vec<Digest> {
+    let is_present =
+        |it: &Backup| state.volumes.values().any(|volume| volumes::position_in(state, volume, it).is_some());
+    let own = || scheduled.iter().filter_map(|it| Some((*it, it.content.volume.as_ref()?.series)));
+    let present: BTreeSet<DiskId> =
+        own().filter(|(it, _)| is_present(it)).map(|(_, series)| series).collect();
+    let doomed: BTreeSet<Digest> = present
+        .iter()
+        .flat_map(|series| {
+            expired(scheduled.iter().copied().filter(|it| it.content.series.contains(series)).collect(), keep)
+        })
+        .collect();
+    own().map(|(it, _)| it.id).filter(|id| doomed.contains(id)).collect()
 }

@@ -27,7 +27,11 @@ impl Cx<'_> {
         let (vault, short_id) = (&mut self.state.vault, &id.to_string()[..8]);
         if let Some(backup) = vault.catalog.get(&(repository, id)) {
             let vm = backup.vm();
-            if !force && vault.newest_intact(repository, vm).is_some_and(|newest| newest.id == id) {
+            if !force
+                && vault
+                    .newest_intact(repository, backup.content.item())
+                    .is_some_and(|newest| newest.id == id)
+            {
                 return Err(wrong_state(codes::backup_is_newest(&backup.short_id())));
             }
             self.remove_backup(repository, id, RemovalCause::Deleted);

@@ -12,7 +12,7 @@ use crate::records::backup::{
 };
 use crate::records::operation::{End, Operation, OperationResult, Target, Work};
 use crate::records::project::DEFAULT;
-use crate::rules::backups::{covers, is_backup_of, runs};
+use crate::rules::backups::{covers, is_backup_of, runs, volumes};
 use crate::rules::names::qualified_name;
 use crate::values::codes;
 use crate::values::id::{OperationId, RepositoryId, VmId};
@@ -61,16 +61,19 @@ impl Cx<'_> {
                 if !(1..=NAMED_VMS_MAX).contains(&vms.len()) {
                     return Err(invalid("vms", codes::out_of_range(&vms.len(), &1, &NAMED_VMS_MAX)));
                 }
+                let mut save = Save { max_pause_s, ..save_of(BTreeSet::from_iter(vms.clone()), false) };
                 let mut projects = BTreeSet::new();
                 for vm in vms {
-                    projects.insert(&self.state.vms.get(vm).ok_or_else(|| not_found(Kind::Vm, vm))?.project);
+                    let volume =
+                        volumes::of_item(self.state, *vm).filter(|_| self.supports(Feature::DetachedBackups));
+                    save.volumes.extend(volume.map(|it| it.id));
+                    let project =
+                        self.state.vms.get(vm).map(|it| &it.project).or(volume.map(|it| &it.project));
+                    projects.insert(project.ok_or_else(|| not_found(Kind::Vm, vm))?);
                 }
                 let project =
                     projects.first().filter(|_| projects.len() == 1).map(|project| (*project).clone());
-                (
-                    Task::Save(Save { max_pause_s, ..save_of(BTreeSet::from_iter(vms.clone()), false) }),
-                    project,
-                )
+                (Task::Save(save), project)
             }
             BackupRequest::SaveAll { max_pause_s } => {
                 (Task::Save(Save { max_pause_s, ..self.save_of_all(None) }), None)
@@ -100,10 +103,14 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::repository_of_versions(&repository.name)));
             }
             BackupRequest::Scan { writer } => (Task::Scan { writer }, None),
+            BackupRequest::RestoreVolume(ref restore) => {
+                self.check_new_volume_restore(id, restore)?;
+                (Task::RestoreVolume(restore.clone()), Some(restore.volume.project.clone()))
+            }
         })
     }
 
-    /// The backup of the cluster state and of all VMs in the scope of `settings`. It names what no backup of a VM contains.
+    /// The backup of the cluster state and of all data in the scope of `settings`. It names the parts that it leaves out.
     pub(super) fn save_of_all(&self, settings: Option<&ScheduleSettings>) -> Save {
         let state = &*self.state;
         let names_vms = settings.is_some_and(|it| !it.vms.is_empty());
@@ -124,11 +131,22 @@ impl Cx<'_> {
             }
             return save;
         }
-        let attached: BTreeSet<_> = state.vms.values().flat_map(|vm| &vm.spec.volumes).collect();
         let project = settings.and_then(|it| it.project.as_ref());
-        for volume in state.volumes.values().filter(|it| !attached.contains(&it.id) && !it.file.is_deleting) {
-            if project.is_none_or(|project| *project == volume.project) {
-                omit(&mut save, codes::omitted_volume(&qualified_name(&volume.project, &volume.name)), false);
+        if self.supports(Feature::DetachedBackups) {
+            self.queue_volumes(&mut save, project);
+            self.omit_excluded_volumes(&mut save, project);
+        } else {
+            let attached: BTreeSet<_> = state.vms.values().flat_map(|vm| &vm.spec.volumes).collect();
+            for volume in
+                state.volumes.values().filter(|it| !attached.contains(&it.id) && !it.file.is_deleting)
+            {
+                if project.is_none_or(|project| *project == volume.project) {
+                    omit(
+                        &mut save,
+                        codes::omitted_volume(&qualified_name(&volume.project, &volume.name)),
+                        false,
+                    );
+                }
             }
         }
         if !state.cells.cells.is_empty() {

@@ -149,7 +149,9 @@ impl Cx<'_> {
             remaining.rotate_left(1);
         }
         for item in &remaining {
-            let omission = item.vm.map(|vm| codes::omitted_unfinished_vm(&self.name_of_saved(vm)));
+            let volume =
+                self.name_of_saved_volume(&save, item.vm).map(|it| codes::omitted_unsaved_volume(&it));
+            let omission = volume.or(item.vm.map(|vm| codes::omitted_unfinished_vm(&self.name_of_saved(vm))));
             omit(&mut save, omission.unwrap_or_else(codes::omitted_state_for_store), true);
         }
         let places: BTreeMap<_, usize> = remaining.iter().filter_map(|item| item.vm).zip(1..).collect();
@@ -187,7 +189,7 @@ impl Cx<'_> {
     fn check_after(&mut self, schedule: &mut Schedule, is_requested: bool, save: &Save) {
         if save.has_saved_state {
             schedule.completed_at = Some(self.at);
-            if save.earlier_failures == 0 || save.saved_vms > 0 {
+            if save.earlier_failures == 0 || save.saved_vms > 0 || save.saved_volumes > 0 {
                 let check = Task::Check { read_bytes: schedule.settings.check_bytes, suspect: None };
                 self.follow_up(run_of(schedule, is_requested, check), None);
             }

@@ -5,10 +5,10 @@ use crate::apply::context::Cx;
 use crate::command::{BackupReport, TurnEnd};
 use crate::records::backup::{BACKUPS_MAX, Backup, Content, Item, Run, Save, SavedVms, Task, Turn};
 use crate::records::operation::{OperationResult, Work};
-use crate::rules::backups::{next_turns, node_for};
+use crate::rules::backups::{existing_items, next_turns, node_for};
 use crate::rules::names::qualified_name;
 use crate::values::codes;
-use crate::values::id::{NodeId, OperationId, VmId};
+use crate::values::id::{NodeId, OperationId, VmId, VolumeId};
 use crate::values::limits::clip;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::secret::Digest;
@@ -139,12 +139,14 @@ impl Cx<'_> {
     ) -> Result<Ending, Reason> {
         let item = save.pending.pop_front().ok_or(Reason::StaleReport)?;
         let name = item.vm.map(|vm| self.name_of_saved(vm));
-        let not_saved = |name: &Option<String>, cause: &String| match name {
-            Some(name) => codes::omitted_vm(name, cause),
-            None => codes::omitted_state(cause),
+        let volume = self.name_of_saved_volume(save, item.vm);
+        let not_saved = |name: &Option<String>, cause: &String| match (&volume, name) {
+            (Some(volume), _) => codes::omitted_detached_volume(volume, cause),
+            (None, Some(name)) => codes::omitted_vm(name, cause),
+            (None, None) => codes::omitted_state(cause),
         };
         match end {
-            TurnEnd::Saved { content, .. } if content.vm.as_ref().map(|vm| vm.id) != item.vm => {
+            TurnEnd::Saved { content, .. } if content.item() != item.vm => {
                 return Err(Reason::StaleReport);
             }
             TurnEnd::Saved { snapshot, content } => {
@@ -158,12 +160,14 @@ impl Cx<'_> {
                     );
                 }
                 save.uploaded_bytes = save.uploaded_bytes.saturating_add(content.uploaded_bytes);
-                save.saved_vms += u32::from(item.vm.is_some());
+                save.saved_vms += u32::from(content.vm.is_some());
+                save.saved_volumes += u32::from(content.volume.is_some());
                 save.has_saved_state |= item.vm.is_none();
             }
             TurnEnd::Skipped(cause) => omit(save, not_saved(&name, cause), false),
             // A large VM that does not fit the window must not keep the others from their backups.
             TurnEnd::Deferred | TurnEnd::Yielded => {
+                let item = self.follow_attachment(save, item);
                 let place =
                     save.pending.iter().position(|other| other.vm.is_none()).unwrap_or(save.pending.len());
                 save.pending.insert(
@@ -175,6 +179,7 @@ impl Cx<'_> {
                 omit(save, not_saved(&name, cause), true);
                 save.failed.extend(item.vm);
                 match item.vm {
+                    Some(id) if volume.is_some() => self.record_volume_failure(run.repository, id, cause),
                     Some(vm) => {
                         self.change_results(vm, |it| drop(it.failures.insert(run.repository, clip(cause))))
                     }
@@ -196,22 +201,22 @@ impl Cx<'_> {
                     save.pending.iter().partition(|item| is_here(item));
                 save.pending = elsewhere.into();
                 for Item { vm, .. } in [item].into_iter().chain(here) {
-                    omit(
-                        save,
-                        vm.map_or_else(codes::omitted_state_for_store, |vm| {
-                            codes::omitted_vm_for_store(&self.name_of_saved(vm))
-                        }),
-                        true,
-                    );
+                    let omission = match (self.name_of_saved_volume(save, vm), vm) {
+                        (Some(volume), _) => codes::omitted_unsaved_volume(&volume),
+                        (None, Some(vm)) => codes::omitted_vm_for_store(&self.name_of_saved(vm)),
+                        (None, None) => codes::omitted_state_for_store(),
+                    };
+                    omit(save, omission, true);
                     save.failed.extend(vm);
                 }
             }
             _ => return Err(Reason::StaleReport),
         }
+        self.queue_late_volumes(run, save);
         if !save.pending.is_empty() {
             return Ok(None);
         }
-        let has_saved = save.saved_vms > 0 || save.has_saved_state;
+        let has_saved = save.saved_vms > 0 || save.saved_volumes > 0 || save.has_saved_state;
         if has_saved || save.problem.is_some() {
             self.repository_mut(run.repository).problems.backup.clone_from(&save.problem);
         }
@@ -237,15 +242,18 @@ impl Cx<'_> {
         if run.schedule.is_none() {
             self.check_catalog_fits(1, BACKUPS_MAX)?;
         }
-        let vm = backup.vm();
+        let vm = content.item();
         self.event(Kind::Backup, id, &backup.short_id(), "created", "");
         self.state.vault.catalog.insert((run.repository, id), backup);
         self.mark_unchecked(run, id);
         self.repository_mut(run.repository).release_uploads(|of| Some(of) == vm);
+        for disk in content.chunk_bytes.keys() {
+            self.repository_mut(run.repository).problems.volumes.remove(&VolumeId(disk.0));
+        }
         match vm {
             None => {
                 self.repository_mut(run.repository).saved_vms =
-                    SavedVms { sequence, ids: self.state.vms.keys().copied().collect() }
+                    SavedVms { sequence, ids: existing_items(self.state).collect() }
             }
             Some(vm) => self.change_results(vm, |it| drop(it.failures.remove(&run.repository))),
         }
@@ -281,7 +289,7 @@ impl Cx<'_> {
                     Task::Drill(drill) => self.change_results(drill.source, |it| {
                         (it.drill_attempted_at, it.drill_failure) = (Some(at), problem)
                     }),
-                    Task::Save(_) | Task::Scan { .. } => {}
+                    Task::Save(_) | Task::Scan { .. } | Task::RestoreVolume(_) => {}
                 }
                 return Ok(Some(Err(cause.clone())));
             }
@@ -308,6 +316,10 @@ impl Cx<'_> {
             (Task::Scan { writer }, TurnEnd::Scanned { indexes, missing, summary }) => {
                 self.record_scan(id, *writer, indexes, missing);
                 (summary, Ok(()))
+            }
+            (Task::RestoreVolume(restore), TurnEnd::VolumeRestored) => {
+                self.record_restored_volume(&restore.volume)?;
+                return Ok(Some(Ok(())));
             }
             _ => return Err(Reason::StaleReport),
         };

@@ -58,6 +58,7 @@ impl Needs {
                 self.add(Feature::HostUpdates, matches!(c.report, RebootReport::Update { .. }))
             }
             Command::ChangeBackups(change) => self.backups(change),
+            Command::ChangeRisks(change) => self.add(Feature::RiskExtent, change.has_extent()),
             Command::ChangeFleet(change) => self.fleet(change),
             Command::ChangeAlerts(c) => {
                 c.raise.iter().chain(&c.resolve).for_each(|((kind, _), _)| self.add(kind.feature(), true));
@@ -252,6 +253,10 @@ impl Needs {
             BackupChange::RestoreSite(SiteRestoreChange::BeginAs { .. }) => Feature::OperatorRestores,
             BackupChange::AcceptLoss { .. } | BackupChange::RestoreSite(_) => Feature::LostDisks,
             BackupChange::Inherit { .. } => Feature::Successions,
+            BackupChange::BeginRun { request: crate::command::BackupRequest::RestoreVolume(_), .. } => {
+                Feature::DetachedBackups
+            }
+            BackupChange::ReportTurn { report, .. } if report.is_about_volume() => Feature::DetachedBackups,
             BackupChange::ReportTurn { report, .. } => match report {
                 BackupReport::End(TurnEnd::DoesNotFit(_)) => Feature::FullStores,
                 BackupReport::Surveyed { .. } | BackupReport::End(TurnEnd::StoreFull(_)) => {

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
+use super::VOLUME_PREFIX;
 use crate::values::id::{DiskId, OperationId, RepositoryId, Revision, Timestamp, VmId};
 use crate::values::secret::Digest;
 
@@ -82,6 +83,7 @@ pub enum SiteEnd {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SiteVm {
     pub project: String,
+    /// That of a detached volume begins with [`VOLUME_PREFIX`].
     pub name: String,
     /// None while the VM has no record.
     pub vm: Option<VmId>,
@@ -89,6 +91,13 @@ pub struct SiteVm {
     pub operation: Option<OperationId>,
     pub state: SiteVmState,
     pub messages: Vec<String>,
+}
+
+impl SiteVm {
+    /// The name of the detached volume, if the entry is about one.
+    pub fn volume(&self) -> Option<&str> {
+        self.name.strip_prefix(VOLUME_PREFIX)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 use crate::values::defaults::is_default;
-use crate::values::id::{RepositoryId, Revision, Timestamp, VmId, WriterId};
+use crate::values::id::{RepositoryId, Revision, Timestamp, VmId, VolumeId, WriterId};
 use crate::values::secret::{Digest, Secret};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -113,7 +113,7 @@ pub enum Protection {
     CanDeleteVersions,
 }
 
-/// The VMs that existed at the latest backup of the cluster state.
+/// The VMs, and the volumes under their UUIDs, that existed at the latest backup of the cluster state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedVms {
     pub sequence: u64,
@@ -134,6 +134,9 @@ pub struct Problems {
     /// Whether a backup has found the store full. A prune then goes first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub needs_space: bool,
+    /// Why the latest backup of each detached volume failed.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub volumes: OrdMap<VolumeId, String>,
 }
 
 impl Repository {

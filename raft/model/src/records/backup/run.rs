@@ -4,12 +4,12 @@
 //! A turn is one node's attempt at one step, such as the backup of one VM. Only reports with the turn's sequence number
 //! count, which fences a node that has lost its turn.
 
-use imbl::Vector;
+use imbl::{OrdSet, Vector};
 use serde::{Deserialize, Serialize};
 
-use super::Date;
+use super::{Date, VolumeRestore};
 use crate::values::defaults::is_default;
-use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId, WriterId};
+use crate::values::id::{NodeId, RepositoryId, Timestamp, VmId, VolumeId, WriterId};
 use crate::values::message::Message;
 use crate::values::secret::Digest;
 
@@ -48,9 +48,10 @@ pub enum Task {
     Scan {
         writer: Option<WriterId>,
     },
+    RestoreVolume(Box<VolumeRestore>),
 }
 
-/// Backs up VMs and the cluster state.
+/// Backs up VMs, detached volumes and the cluster state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Save {
     /// The first one is next.
@@ -74,11 +75,16 @@ pub struct Save {
     /// When the run found the store full, and began a check for that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub full_at: Option<Timestamp>,
+    /// The detached volumes that have got an item. It needs `Feature::DetachedBackups`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub volumes: OrdSet<VolumeId>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub saved_volumes: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Item {
-    /// None for the cluster state.
+    /// None for the cluster state. A detached volume takes the place of a VM with its UUID, also in failures, retries and uploads.
     pub vm: Option<VmId>,
     /// How often the VM was not ready, for example because it was migrating.
     pub deferrals: u32,
@@ -112,6 +118,7 @@ impl Task {
             Self::Prune => "backup-prune",
             Self::Drill(_) => "backup-drill",
             Self::Scan { .. } => "backup-scan",
+            Self::RestoreVolume(_) => "volume-restore",
         }
     }
 

@@ -62,6 +62,15 @@ pub struct Retention {
     pub monthly: u32,
 }
 
+impl Retention {
+    pub fn keeps_less_than(self, old: Self) -> bool {
+        self.last < old.last
+            || self.daily < old.daily
+            || self.weekly < old.weekly
+            || self.monthly < old.monthly
+    }
+}
+
 /// The work that the latest run did not finish.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retry {

@@ -63,4 +63,10 @@ codes! {
     site_restore_running(operation);
     succession_foreign(backup, project);
     succession_taken(backup, vm);
+    omitted_detached_volume(volume, cause);
+    omitted_unsaved_volume(volume);
+    omitted_excluded_volume(volume);
+    omitted_shared_volume(volume);
+    alert_volume_backup_failed(volume, repository, cause);
+    volume_restore_running(volume, operation);
 }
