@@ -4,19 +4,22 @@
 
 use std::path::Path;
 
-use crate::disposal;
+use crate::disposal::{self, Need};
 use crate::host::{self, DiskSpace};
 
 /// Bytes that are kept free, unless [`SHARE`] of the file system is less.
 const FLOOR_BYTES: u64 = 10 << 30;
 /// Of a small file system, one part in this many is kept free.
 const SHARE: u64 = 10;
+/// The free space that the trash leaves to the log of a node without guests.
+const LOG_BYTES: u64 = 256 << 20;
 
 /// There is less free space than is needed above the floor. In bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "no space left: {needed_bytes} bytes are needed and {free_bytes} are free, of which {floor_bytes} are \
-     reserved for the cluster's log. Delete VMs or images on this node, or enlarge its disk"
+     reserved for the cluster's log. To free space on this node, run `holm trash empty` (for every project, add \
+     --all-projects), delete snapshots or images, or enlarge its disk"
 )]
 pub struct Shortage {
     pub needed_bytes: u64,
@@ -32,15 +35,15 @@ impl Shortage {
     }
 }
 
-/// Checks that `needed_bytes` more leave enough free space on the file system of `dir`. The trash gives way first. If the
-/// free space cannot be read, the write goes ahead and fails by itself when the disk is full.
+/// Checks that `needed_bytes` more leave enough free space on the file system of `dir`. Only spare items of the trash give
+/// way. If the free space cannot be read, the write goes ahead and fails by itself when the disk is full.
 pub(crate) fn admit(dir: &Path, needed_bytes: u64) -> Result<(), Shortage> {
     loop {
         let Err(shortage) = host::disk_space(dir).map_or(Ok(()), |space| judge(space, needed_bytes)) else {
             return Ok(());
         };
         let lacking_bytes = needed_bytes.saturating_add(shortage.floor_bytes) - shortage.free_bytes;
-        if !disposal::give_way(dir, lacking_bytes, needed_bytes == 0) {
+        if !disposal::give_way(dir, lacking_bytes, Need::Request) {
             return Err(shortage);
         }
     }
@@ -51,10 +54,36 @@ pub fn has_space(dir: &Path) -> bool {
     admit(dir, 0).is_ok()
 }
 
-/// Whether the trash below `root` has items, and `needed_bytes` more do not fit next to them. Deletes nothing.
-pub(crate) fn endangers_trash(root: &Path, needed_bytes: u64) -> bool {
-    !host::disk_space(root).is_ok_and(|space| judge(space, needed_bytes).is_ok())
-        && disposal::offered_bytes(root, None) > 0
+/// Who writes to a file system without being admitted.
+#[derive(Clone, Copy, Debug)]
+pub enum Writer {
+    Guests,
+    Log,
+}
+
+/// Deletes items of the trash below `root` while `writer` is about to run out of space. That is well below the floor, or a request
+/// that fills the file system to the floor would cost the trash after all.
+pub(crate) fn keep_writable(root: &Path, writer: Writer) {
+    while let Ok(space) = host::disk_space(root) {
+        let reserve_bytes = match writer {
+            Writer::Guests => floor(space) / 2,
+            Writer::Log => LOG_BYTES.min(floor(space) / 2),
+        };
+        let lacking_bytes = reserve_bytes.saturating_sub(space.free_bytes);
+        if lacking_bytes == 0 || !disposal::give_way(root, lacking_bytes, Need::Emergency) {
+            return;
+        }
+    }
+}
+
+/// Refuses `needed_bytes` more if the trash below `root` has items that stay, and they do not fit next to those. Deletes nothing.
+pub(crate) fn check_beside_trash(root: &Path, needed_bytes: u64) -> Result<(), Shortage> {
+    let Ok(space) = host::disk_space(root) else { return Ok(()) };
+    let Err(shortage) = judge(space, needed_bytes) else { return Ok(()) };
+    let [spare_bytes, all_bytes] =
+        [Need::Request, Need::Emergency].map(|need| disposal::offered_bytes(root, need, None));
+    let fits = judge(DiskSpace { free_bytes: space.free_bytes + spare_bytes, ..space }, needed_bytes).is_ok();
+    if fits || all_bytes == spare_bytes { Ok(()) } else { Err(shortage) }
 }
 
 fn judge(space: DiskSpace, needed_bytes: u64) -> Result<(), Shortage> {
@@ -71,37 +100,38 @@ pub(crate) fn floor(space: DiskSpace) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use holm_model::trash::{Cause, Stage, TrashItem};
+    use holm_model::trash::{Cause, Hold, Stage, TrashItem};
 
     use super::*;
     use crate::disposal::tests::{item, write};
     use crate::disposal::{give_way, item_dir, offer};
 
     #[test]
-    fn the_oldest_stored_items_give_way_first() {
+    fn request_takes_only_spare_items_and_an_emergency_the_oldest() {
         let root = tempfile::tempdir().unwrap();
         let lost = TrashItem { cause: Cause::Lost, ..item(0, Stage::Stored) };
-        let items = [item(3, Stage::Stored), item(2, Stage::Stored), item(1, Stage::Restoring), lost];
-        let left = || items.each_ref().map(|item| item_dir(root.path(), item.id).exists());
+        let held = TrashItem { hold: Some(Hold::Open(1)), ..item(2, Stage::Stored) };
+        let stored = |number| item(number, Stage::Stored);
+        let items = [stored(5), stored(3), stored(4), held, item(1, Stage::Restoring), lost];
+        let left =
+            || items.iter().filter(|item| item_dir(root.path(), item.id).exists()).map(|it| it.began.0);
+        let left = || Vec::from_iter(left());
         items
             .iter()
             .for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), &"x".repeat(100_000)));
-        offer(root.path(), items.iter());
+        let need = |item: &TrashItem| if item.began.0 == 5 { Need::Request } else { Need::Emergency };
+        offer(root.path(), items.iter().map(|item| (need(item), item)));
 
-        assert!(endangers_trash(root.path(), u64::MAX));
-        assert!(!endangers_trash(root.path(), 0));
-        assert!(!give_way(root.path(), 1 << 40, false), "deleting everything would not help");
-        assert!(give_way(root.path(), 1, false));
-        assert_eq!(left(), [true, false, true, true]);
-        assert!(give_way(root.path(), 1 << 40, true));
-        assert!(!endangers_trash(root.path(), u64::MAX), "no offered item remains");
-        assert_eq!(left(), [false, false, true, true]);
-
-        let held = TrashItem { hold: Some(holm_model::trash::Hold::Open(1)), ..items[1].clone() };
-        items[..2].iter().for_each(|item| write(&item_dir(root.path(), item.id).join("disk"), "x"));
-        offer(root.path(), [&items[0], &held].into_iter());
-        assert!(give_way(root.path(), 1, false));
-        assert_eq!(left(), [false, true, true, true], "the disks of a rollout go last");
+        assert!(check_beside_trash(root.path(), u64::MAX).is_err());
+        assert!(!give_way(root.path(), 250_000, Need::Request), "the spare item is too small");
+        assert!(give_way(root.path(), 1, Need::Request));
+        assert!(!give_way(root.path(), 1, Need::Request));
+        assert_eq!(left(), [3, 4, 2, 1, 0]);
+        assert!(give_way(root.path(), 1, Need::Emergency));
+        assert_eq!(left(), [4, 2, 1, 0], "the disks of a rollout go last");
+        assert!(give_way(root.path(), 1 << 40, Need::Emergency));
+        assert_eq!(left(), [1, 0]);
+        assert!(check_beside_trash(root.path(), u64::MAX).is_ok(), "no offered item remains");
     }
 
     #[test]

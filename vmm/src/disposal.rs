@@ -9,7 +9,7 @@
 //! <root>/trash/<item>/snapshots/<snapshot>/<disk>.img
 //! ```
 //!
-//! All calls can be repeated. A full file system fails none of them, because the trash then gives way.
+//! All calls can be repeated. A file that should move to the trash is never deleted for lack of space.
 
 mod layout;
 mod scratch;
@@ -26,7 +26,7 @@ pub use self::layout::{
     volumes_dir,
 };
 pub use self::scratch::{remove_if_empty, remove_received, remove_scratch, remove_volume_link};
-pub use self::space::{give_way, offer, offered_bytes};
+pub use self::space::{Need, give_way, keep_ballast, offer, offered_bytes, shares_file_system};
 use crate::{durable, vm_group};
 
 /// Removes the root disk and the snapshots in `home`, which is the directory of a VM or of its copy.
@@ -82,7 +82,6 @@ pub(crate) fn replace_disk(
         match with_space(root, link) {
             // An earlier attempt has kept the former file, and `target` may already be a new one.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => durable::sync_parent(&kept)?,
-            Err(error) if is_full(&error) => {}
             linked => linked.and_then(|()| durable::sync_parent(&kept))?,
         }
     }
@@ -155,14 +154,11 @@ fn keep_apart(root: &Path, path: &Path, snapshot: SnapshotId) -> io::Result<()> 
     with_space(root, || merge_snapshots(path, &item_dir(root, TrashId(snapshot.0))))
 }
 
-/// Moves `path` to `name` in the item of `disposal`, or deletes it if there is no item or no space for one.
+/// Moves `path` to `name` in the item of `disposal`, or deletes it if there is no item.
 fn dispose(root: &Path, path: &Path, name: &Path, disposal: &Disposal) -> io::Result<()> {
     let Some(item) = disposal.trash() else { return remove(path) };
     leave_vm(path)?;
-    match with_space(root, || move_to(path, &item_dir(root, item).join(name))) {
-        Err(error) if is_full(&error) => remove(path),
-        moved => moved,
-    }
+    with_space(root, || move_to(path, &item_dir(root, item).join(name)))
 }
 
 /// The id of the VM's group is reused, and must not come with a file in the trash.
@@ -170,13 +166,14 @@ fn leave_vm(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), |home| vm_group::withdraw(path, home))
 }
 
-/// Repeats `change` while it fails for lack of space and the trash has an older item to delete.
+/// Repeats `change` if it fails for lack of space, after it has freed the ballast.
 fn with_space(root: &Path, change: impl Fn() -> io::Result<()>) -> io::Result<()> {
-    loop {
-        match change() {
-            Err(error) if is_full(&error) && give_way(root, 1, true) => {}
-            result => return result,
+    match change() {
+        Err(error) if is_full(&error) => {
+            space::drop_ballast(root);
+            change()
         }
+        result => result,
     }
 }
 

@@ -37,6 +37,9 @@ pub struct Restore {
     /// Give the disks back to the VM that had them. Its present disks move to the trash, and a running VM restarts.
     #[arg(long, conflicts_with_all = ["name", "off", "image", "kernel", "initramfs"])]
     pub replace_disk: bool,
+    /// Delete the snapshots that only the item has, if the restore cannot bring them back.
+    #[arg(long)]
+    pub discard_snapshots: bool,
     /// Leave the restored VM off.
     #[arg(long)]
     pub off: bool,

@@ -86,6 +86,7 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
     let body = RestoreTrash {
         name: typed.name.clone(),
         replace_disk: typed.replace_disk,
+        discard_snapshots: typed.discard_snapshots,
         off: typed.off,
         image: typed.image.clone(),
         kernel: typed.kernel.clone(),
@@ -108,7 +109,7 @@ async fn restore(cx: &Context, typed: &Restore) -> Result<(), Error> {
             if ended.state != OperationState::Succeeded {
                 return Err(Error::Failed {
                     detail: format!("the volume was not restored: {}", ended.message()),
-                    hint: Some("`holm events` shows the cause. A full node deletes its trash".to_owned()),
+                    hint: Some("`holm events` shows the cause".to_owned()),
                 });
             }
         }

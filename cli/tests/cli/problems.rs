@@ -259,6 +259,8 @@ fn every_kind_has_a_case() {
         "vm-usb-unavailable",
         // `limits` has its case.
         "vm-long-pause",
+        // `trash_space` has its case.
+        "trash-evicted",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -86,10 +86,10 @@ fn converge(app: &App, attempt: &mut Attempt) -> Option<ReportTrash> {
     let (storage, me, published) = (app.hypervisor.storage(), app.raft.node_id(), app.raft.state());
     let state = &published.state;
     if app.storage_problem().is_some() {
-        storage.offer_trash(std::iter::empty());
+        storage.withdraw_trash();
         return None;
     }
-    storage.offer_trash(state.trash_on(me));
+    storage.offer_trash(state, me);
     let stored = storage.trash().inspect_err(|error| *attempt = Err(Setback::Failed(chain(error)))).ok()?;
     let mut report = ReportTrash { node: me, ..ReportTrash::default() };
     for item in state.trash_on(me) {

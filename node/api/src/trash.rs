@@ -50,6 +50,9 @@ pub struct RestoreTrash {
     pub name: Option<String>,
     /// Gives the disks to the VM that had them. Its present disks move to the trash.
     pub replace_disk: bool,
+    /// Permits a restore that deletes snapshots which only the item has. Only a deleted VM returns with its snapshots.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub discard_snapshots: bool,
     /// Leaves a restored VM off, even if it was running.
     pub off: bool,
     /// The name or id of an image, for a VM whose own image was deleted. It does not change the data.

@@ -82,12 +82,13 @@ async fn measure(app: &App, intent: &Intent, vm: VmId, body: &CreateSnapshot) ->
     let published = app.raft.state();
     let record = intent.project.find_vm(&published.state, &vm.to_string())?;
     let cost = disk_cost::measure(app, &published.state, record).await?;
-    if intent.caller.role == AccessRole::Support && intent.answered(&published.state)?.is_none() {
-        // An instant snapshot also grows to this size as the guest writes.
-        let (storage, bytes) = (app.hypervisor.storage(), cost.data_bytes);
-        if run_blocking(move || storage.endangers_trash(bytes)).await? {
-            intent.caller.require(AccessRole::Operator, "a snapshot that needs the space of the trash")?;
-        }
+    if intent.answered(&published.state)?.is_none() {
+        // An instant snapshot grows to the same size as the guest writes, and the role support cannot delete it again.
+        let is_free = cost.can_reflink && intent.caller.role >= AccessRole::Operator;
+        let (storage, bytes) = (app.hypervisor.storage(), if is_free { 0 } else { cost.data_bytes });
+        run_blocking(move || storage.check_beside_trash(bytes))
+            .await?
+            .map_err(|shortage| Failure::new(Code::StorageFull, shortage.to_string()))?;
     }
     let command = Command::CreateSnapshot(command::CreateSnapshot {
         id: SnapshotId(uuid::Uuid::now_v7()),
@@ -231,7 +232,7 @@ pub fn shown_schedule(state: &State, vm: &Vm) -> Option<api::SnapshotSchedule> {
     })
 }
 
-fn is_missing(state: &holm_model::State, snapshot: &holm_model::disk_snapshot::Snapshot) -> bool {
+pub(crate) fn is_missing(state: &holm_model::State, snapshot: &holm_model::disk_snapshot::Snapshot) -> bool {
     snapshot.state == holm_model::disk_snapshot::SnapshotState::Ready
         && state.files.get(&snapshot.node).is_some_and(|files| files.missing_snapshots.contains(&snapshot.id))
 }

@@ -19,13 +19,15 @@ use holm_raft::Published;
 use tokio::time::Instant;
 
 use super::admission::{Admitted, perform_admitted};
+use super::vms::project_option;
 use super::{
     Accepted, Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, checked_name, images, perform,
+    snapshots,
 };
 
 /// How long a restore waits for the node to move the files of a new item.
 const PENDING_PATIENCE: Duration = Duration::from_secs(5);
-/// How long any request waits for the report of replaced disks. The CLI tries another node after five seconds.
+/// How long any request waits for the report of replaced or deleted disks. The CLI tries another node after five seconds.
 const REPORT_PATIENCE: Duration = Duration::from_secs(2);
 /// How long a deletion waits for the end of a hold. A cell learns shortly after its top that a rollout has ended.
 const HOLD_PATIENCE: Duration = Duration::from_secs(5);
@@ -119,9 +121,11 @@ pub fn find<'a>(
 
 /// The role support can bring an item back, but cannot replace disks or choose the system that boots with them.
 pub fn check_restore_options(caller: &Caller, body: &RestoreTrash) -> Result<()> {
-    let RestoreTrash { replace_disk, kernel, initramfs, name: _, off: _, image } = body;
+    let RestoreTrash { replace_disk, discard_snapshots, kernel, initramfs, name: _, off: _, image } = body;
     if *replace_disk {
         caller.require(AccessRole::Operator, "replacing a disk")
+    } else if *discard_snapshots {
+        caller.require(AccessRole::Operator, "a restore that discards the item's snapshots")
     } else if image.is_some() || kernel.is_some() || initramfs.is_some() {
         caller.require(AccessRole::Operator, "a restore with another image, kernel or initramfs")
     } else {
@@ -130,14 +134,37 @@ pub fn check_restore_options(caller: &Caller, body: &RestoreTrash) -> Result<()>
 }
 
 /// A restore removes the item, and only a VM that returns as itself gets the item's snapshots back.
-fn check_snapshots(state: &State, caller: &Caller, item: &TrashItem) -> Result<()> {
-    let is_only_copy =
-        |it: &Snapshot| it.state == SnapshotState::Ready && !state.snapshots.contains_key(&it.id);
-    let returns = item.root().is_some() && item.vm.as_ref().is_some_and(|vm| !state.vms.contains_key(&vm.id));
-    if returns || !item.snapshots.iter().any(is_only_copy) {
+fn check_snapshots(state: &State, item: &TrashItem, body: &RestoreTrash) -> Result<()> {
+    let described = item.vm.as_ref().filter(|_| item.root().is_some());
+    let vm = described.and_then(|vm| state.vms.get(&vm.id));
+    let returns = described.is_some() && vm.is_none() && !body.replace_disk;
+    // Apply refuses these, and names the options that they lack.
+    let is_incomplete = item.disks.is_empty() || vm.is_some() && body.name.is_none() && !body.replace_disk;
+    let is_only_copy = |it: &&Snapshot| match state.snapshots.get(&it.id) {
+        None => it.state == SnapshotState::Ready,
+        // A replacement returns the files of the snapshots that the VM still has.
+        Some(present) => snapshots::is_missing(state, present) && !body.replace_disk,
+    };
+    let names: Vec<_> = item.snapshots.iter().filter(is_only_copy).map(|it| it.name.as_str()).collect();
+    if body.discard_snapshots || returns || is_incomplete || names.is_empty() {
         return Ok(());
     }
-    caller.require(AccessRole::Operator, "a restore that discards the item's snapshots")
+    let detail = format!(
+        "this restore would delete the snapshots that only the item `{}` has: {}",
+        item.name,
+        names.join(", ")
+    );
+    let keep = vm.map(|vm| {
+        format!(
+            "to get them back, move the present VM to the trash with `holm vm delete {}{}`, and run `holm trash restore {}`. \
+             Otherwise, ",
+            vm.name,
+            project_option(&vm.project),
+            item.id
+        )
+    });
+    let hint = format!("{}add --discard-snapshots to restore only the disks", keep.unwrap_or_default());
+    Err(Failure::new(Code::WrongState, detail).hint(hint))
 }
 
 /// Begins the restore of an item, in the item's project. `reserved` is the item for which the top has reserved its quota.
@@ -169,7 +196,7 @@ pub async fn restore(
     }
     let build = |state: &State| {
         let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;
-        check_snapshots(state, &intent.caller, item)?;
+        check_snapshots(state, item, body)?;
         let image = |image: &String| {
             images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)
         };
@@ -284,7 +311,16 @@ async fn delete_items(
         Ok(Command::EmptyTrash(command::EmptyTrash { items }))
     })
     .await?;
-    let (deleted, warnings) = chosen.into_inner();
+    let (deleted, warnings): (Vec<_>, _) = chosen.into_inner();
+    // The next request may need the space.
+    let is_freed = |state: &State, id| {
+        state
+            .trash
+            .get(&TrashId(id))
+            .is_none_or(|item| state.nodes.get(&item.node).is_none_or(|node| !node.up))
+    };
+    let freed = states.wait_for(|now| deleted.iter().all(|id| is_freed(&now.state, *id)));
+    let _ = tokio::time::timeout(REPORT_PATIENCE, async { freed.await.is_ok() }).await;
     Ok((TrashEmptied { deleted, warnings }, accepted))
 }
 
@@ -320,21 +356,23 @@ mod tests {
     }
 
     #[test]
-    fn only_an_operator_discards_snapshots() {
+    fn only_an_option_discards_snapshots() {
         let stored = include_bytes!("../../../raft/model/tests/golden/snapshot-trash.mp");
         let mut state = holm_model::snapshot::decode(stored).unwrap();
         let mut item = state.trash.values().next().unwrap().clone();
         item.disks[0].volume = None;
-        let may = |role, state: &State, item: &TrashItem| {
-            check_snapshots(state, &Caller::new("desk".into(), role, None), item).is_ok()
-        };
-        assert!(!may(AccessRole::Support, &state, &item), "the VM exists, so the item becomes a copy");
-        assert!(may(AccessRole::Operator, &state, &item));
-        assert!(may(AccessRole::Support, &state, &TrashItem { snapshots: Vec::new(), ..item.clone() }));
+        let copy = RestoreTrash { name: Some("copy".into()), ..RestoreTrash::default() };
+        assert!(check_snapshots(&state, &item, &copy).is_err(), "the VM exists, so the item becomes a copy");
+        assert!(check_snapshots(&state, &TrashItem { snapshots: Vec::new(), ..item.clone() }, &copy).is_ok());
+
+        let discarding = RestoreTrash { discard_snapshots: true, ..copy.clone() };
+        assert!(check_snapshots(&state, &item, &discarding).is_ok());
+        let support = Caller::new("desk".into(), AccessRole::Support, None);
+        assert!(check_restore_options(&support, &discarding).is_err());
 
         state.vms.remove(&item.vm.as_ref().unwrap().id);
-        assert!(may(AccessRole::Support, &state, &item));
+        assert!(check_snapshots(&state, &item, &copy).is_ok());
         item.vm = None;
-        assert!(!may(AccessRole::Support, &state, &item), "the item becomes volumes");
+        assert!(check_snapshots(&state, &item, &copy).is_err(), "the item becomes volumes");
     }
 }

@@ -27,7 +27,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("alert_node_usable", "the fault of node {node} has cleared"),
     (
         "alert_disk_filling",
-        "node {node} is low on disk space: {percent}% is used. Delete snapshots, images or VMs, or add storage. \
+        "node {node} is low on disk space: {percent}% is used. Empty the trash, delete snapshots or images, or add storage. \
          `holm vm top --sort disk` lists the largest VMs",
     ),
     (

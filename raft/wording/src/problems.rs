@@ -89,6 +89,9 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::RolloutDiskLost => {
             ("has deleted disks of a rollout", "had deleted disks of a rollout", Run("trash list"))
         }
+        AlertKind::TrashEvicted => {
+            ("has lost items of its trash", "had lost items of its trash", Run("events"))
+        }
         AlertKind::CellAhead => ("is ahead of its top", "was ahead of its top", Show),
         AlertKind::CellIgnoresTokens => {
             ("ignores the tokens of its top", "ignored the tokens of its top", Show)

@@ -10,6 +10,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("trash_item_gave_way", "node `{node}` needed the space, or does not have the files"),
     ("trash_full", "the trash keeps at most {max} items and 8 MiB of user data"),
     (
+        "problem_trash_evicted",
+        "node {node} has lost these items of its trash before their time: {items}. Holm deletes items early if running guests \
+         or the log are about to run out of space, or if the trash exceeds its limits. `holm events` shows the cause",
+    ),
+    (
         "trash_item_has_no_disk",
         "the item `{name}` has only snapshots, which cannot be restored without their disk",
     ),

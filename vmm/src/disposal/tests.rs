@@ -24,6 +24,7 @@ pub(crate) fn item(number: u64, stage: Stage) -> TrashItem {
         began: Revision(number),
         hold: None,
         from_top: false,
+        counts_from: None,
     }
 }
 

@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use holm_model::command::TrashContent;
 use holm_model::trash::TrashItem;
-use holm_model::{DiskId, Disposal, SnapshotId, TrashId, VmId};
+use holm_model::vm::Vm;
+use holm_model::{DiskId, Disposal, NodeId, SnapshotId, State, TrashId, VmId};
 
 use super::captured::Origin;
 use super::inventory::found_in;
 use super::{Captured, CapturedDisk, Error, Staged, Storage, files};
-use crate::disk_floor;
-use crate::disposal::{self, SNAPSHOTS, file_name, item_dir, trash_dir};
+use crate::disk_floor::{self, Writer};
+use crate::disposal::{self, Need, SNAPSHOTS, file_name, item_dir, trash_dir};
 use crate::hypervisor::DiskFormat;
 
 impl Storage {
@@ -32,10 +33,35 @@ impl Storage {
         Ok((!disks.is_empty() || !snapshots.is_empty()).then_some(TrashContent { id, disks, snapshots }))
     }
 
-    /// Lets the stored ones among `items` give way to other data, and deletes some now if the free space is below the floor.
-    pub fn offer_trash<'a>(&self, items: impl Iterator<Item = &'a TrashItem>) {
-        disposal::offer(&self.root, items);
-        let _ = disk_floor::admit(&self.root, 0);
+    /// Lets the stored items of `node` give way, and deletes some now if running guests or the log need the space.
+    pub fn offer_trash(&self, state: &State, node: NodeId) {
+        let need = |item| if state.is_spare(item) { Need::Request } else { Need::Emergency };
+        disposal::offer(&self.root, state.trash_on(node).map(|item| (need(item), item)));
+        if let Some(writer) = state.trash_on(node).next().and_then(|_| self.writer(state, node)) {
+            disk_floor::keep_writable(&self.root, writer);
+        }
+        // The empty mount point of an absent file system has no mark, and must get no files.
+        if matches!(self.identity(), Ok(Some(_))) {
+            let _ = disposal::keep_ballast(&self.root);
+        }
+    }
+
+    fn writer(&self, state: &State, node: NodeId) -> Option<Writer> {
+        // A guest also writes to its second copy.
+        let is_here = |vm: &Vm| {
+            vm.claim.as_ref().is_some_and(|claim| claim.node == node)
+                || vm.mirror.as_ref().is_some_and(|mirror| mirror.has_member(node))
+        };
+        if state.vms.values().any(|vm| vm.should_run() && is_here(vm)) {
+            return Some(Writer::Guests);
+        }
+        let data_dir = self.root.parent()?;
+        disposal::shares_file_system(&self.root, data_dir).then_some(Writer::Log)
+    }
+
+    /// Lets no item give way.
+    pub fn withdraw_trash(&self) {
+        disposal::offer(&self.root, std::iter::empty());
     }
 
     /// Deletes the directory of an item that is being deleted, or that has no files.

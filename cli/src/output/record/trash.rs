@@ -14,9 +14,7 @@ pub fn note_trash(deleted: &Deleted, name: &str, chosen_project: Option<&str>, c
         let time = text::span(Duration::from_millis(ms));
         let project = chosen_project.map(|project| format!(" --project {project}")).unwrap_or_default();
         let cell = cell.map(|cell| format!(" --in-cell {cell}")).unwrap_or_default();
-        note(&format!(
-            "`holm{cell} trash restore {name}{project}` undoes this for up to {time}, unless the node needs the space"
-        ));
+        note(&format!("`holm{cell} trash restore {name}{project}` undoes this for up to {time}"));
     }
 }
 

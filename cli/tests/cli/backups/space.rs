@@ -2,17 +2,15 @@
 
 use std::fs;
 use std::os::unix::fs::FileExt;
-use std::process::Command;
 
 use holm_harness::disk::{Disk, FileSystem};
-use holm_testing::{send_signal, skip, until_some};
-use nix::fcntl::{FallocateFlags, fallocate};
-use nix::sys::signal::Signal;
+use holm_testing::{skip, until_some};
 use nix::sys::statvfs::statvfs;
 use tempfile::TempDir;
 
 use super::{Site, used};
 use crate::cluster::noise;
+use crate::trash_space::{NODE_DISK_MIB, leave_above_floor, move_to_disk};
 
 /// The disk is unmounted before the directories are removed.
 struct Small {
@@ -22,7 +20,7 @@ struct Small {
 }
 
 impl Small {
-    fn new(test: &str, mib: u64, mount: impl FnOnce(&Site, &mut Disk)) -> Option<Self> {
+    fn new(test: &str, nodes: u8, mib: u64, mount: impl FnOnce(&Site, &mut Disk)) -> Option<Self> {
         if let Some(reason) = Disk::missing() {
             skip(test, reason);
             return None;
@@ -31,12 +29,12 @@ impl Small {
         let mut disk =
             Disk::with(FileSystem::Ext4, mib << 20, dir.path().join("disk"), dir.path().join("mount"))
                 .unwrap();
-        let site = Site::with(1, |site| mount(site, &mut disk))?;
+        let site = Site::with(nodes, |site| mount(site, &mut disk))?;
         Some(Self { disk, site, _dir: dir })
     }
 
     fn store(test: &str, mib: u64) -> Option<Self> {
-        let mut this = Self::new(test, mib, |_, _| ())?;
+        let mut this = Self::new(test, 1, mib, |_, _| ())?;
         this.disk.bind(&this.site.path("nas")).unwrap();
         this.site.use_directory();
         Some(this)
@@ -44,7 +42,7 @@ impl Small {
 
     /// The VM has 16 MiB of data.
     fn node(test: &str, lines: &[&str]) -> Option<Self> {
-        Self::node_with(test, |site| {
+        Self::node_with(test, 1, |site| {
             site.write("db", 0, 16 << 20);
             for line in lines {
                 site.good(line);
@@ -53,21 +51,13 @@ impl Small {
     }
 
     /// After `prepare`, the node has 8 MiB above its floor.
-    fn node_with(test: &str, prepare: impl FnOnce(&Site)) -> Option<Self> {
-        // The node reserves more than 10 GiB for the host.
-        let this = Self::new(test, 16 << 10, |site, disk| {
-            send_signal(site.dev.pid(0), Signal::SIGKILL);
-            let vms = site.data_dir(&"n1".into()).join("vms");
-            assert!(Command::new("cp").arg("-a").arg(&vms).arg(disk.bound_dir()).status().unwrap().success());
-            disk.bind(&vms).unwrap();
-            site.good("dev up");
+    fn node_with(test: &str, nodes: u8, prepare: impl FnOnce(&Site)) -> Option<Self> {
+        let this = Self::new(test, nodes, NODE_DISK_MIB, |site, disk| {
+            move_to_disk(site, &site.data_dir(&"n1".into()).join("vms"), disk)
         })?;
         this.site.use_directory();
         prepare(&this.site);
-        let space = statvfs(this.disk.mount_point()).unwrap();
-        let bytes = (space.blocks_available() - space.blocks() / 10) * space.fragment_size() - (8 << 20);
-        let filling = fs::File::create(this.disk.mount_point().join("filling")).unwrap();
-        fallocate(&filling, FallocateFlags::empty(), 0, bytes.cast_signed()).unwrap();
+        leave_above_floor(&this.disk, 8 << 20);
         Some(this)
     }
 
@@ -169,7 +159,8 @@ fn restore_needs_no_space_for_the_holes_in_its_chunks() {
         (0..256_u64).for_each(|chunk| disk.write_all_at(&noise(4096), chunk << 16).unwrap());
         site.good("backup create db");
     };
-    let Some(small) = Small::node_with("restore_needs_no_space_for_the_holes_in_its_chunks", prepare) else {
+    let Some(small) = Small::node_with("restore_needs_no_space_for_the_holes_in_its_chunks", 1, prepare)
+    else {
         return;
     };
     let site = &small.site;
@@ -181,18 +172,19 @@ fn restore_needs_no_space_for_the_holes_in_its_chunks() {
 
 #[test]
 fn restore_that_runs_out_of_space_releases_it_and_starts_the_guest() {
-    // The check counts on a disk in the trash, but an open file keeps its blocks.
+    // The check counts on the disk that a migration has left, but an open file keeps its blocks.
     let mut trashed = None;
     let prepare = |site: &Site| {
-        site.create_vm("old");
+        site.good("vm migrate db --node n1");
+        site.create_vm("old --node n1");
         site.write("old", 0, 16 << 20);
         trashed = Some(fs::File::open(site.disk("old")).unwrap());
-        site.good("vm delete old");
+        site.good("vm migrate old --node n2");
         site.write("db", 0, 16 << 20);
         site.good("backup create db");
     };
     let Some(small) =
-        Small::node_with("restore_that_runs_out_of_space_releases_it_and_starts_the_guest", prepare)
+        Small::node_with("restore_that_runs_out_of_space_releases_it_and_starts_the_guest", 2, prepare)
     else {
         return;
     };

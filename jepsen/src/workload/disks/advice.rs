@@ -67,6 +67,7 @@ impl Clients {
             }
             let Err(refusal) = self.follow(&command, steps).await else { return true };
             command = match commands(&refusal, &allowed).into_iter().find(|next| *next != command) {
+                _ if refusal.contains("--discard-snapshots") => format!("{command} --discard-snapshots"),
                 Some(next) => next,
                 None if refusal.contains("--name") && !command.contains("--name") => {
                     format!("{} --name NAME", command.trim_end_matches(" --replace-disk"))

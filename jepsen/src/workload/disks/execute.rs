@@ -53,12 +53,14 @@ pub(super) async fn run(clients: &Clients, first: usize, call: &Call) -> Outcome
         Call::Rebuild { vm, image } => post(vm, "rebuild", json!({"image": image})),
         Call::Migrate { vm, node, cold } => post(vm, "migrate", json!({"node": node, "cold": cold})),
         Call::CancelMigration { vm, node, .. } => post(vm, "migrate", json!({"node": node})),
-        Call::RestoreTrash { item, name } => {
-            Request::post(format!("/v1/trash/{item}/restore"), &json!({"name": name}))
-        }
-        Call::RestoreTrashOver { item, .. } => {
-            Request::post(format!("/v1/trash/{item}/restore"), &json!({"replace_disk": true}))
-        }
+        Call::RestoreTrash { item, name } => Request::post(
+            format!("/v1/trash/{item}/restore"),
+            &json!({"name": name, "discard_snapshots": true}),
+        ),
+        Call::RestoreTrashOver { item, .. } => Request::post(
+            format!("/v1/trash/{item}/restore"),
+            &json!({"replace_disk": true, "discard_snapshots": true}),
+        ),
         Call::EmptyTrash { item: Some(item) } => Request::delete(format!("/v1/trash/{item}")),
         Call::EmptyTrash { item: None } => Request::delete("/v1/trash"),
         Call::Backup { vm, backup } => return back_up(clients, vm, backup).await,

@@ -288,7 +288,11 @@ fn low(space: Space, was: bool) -> Option<&'static str> {
 }
 
 fn advice_to_free(what: &str) -> &'static str {
-    if what == "inodes" { "Delete small files" } else { "Delete images or VMs, or enlarge the disk" }
+    if what == "inodes" {
+        "Delete small files"
+    } else {
+        "Delete images or VMs and run `holm trash empty`, or enlarge the disk"
+    }
 }
 
 #[cfg(test)]

@@ -29,7 +29,13 @@ pub async fn check_snapshot(app: &App, state: &State, snapshot: &Snapshot) -> Re
 
 pub async fn check_trash(app: &App, state: &State, item: &TrashItem) -> Result<()> {
     let Some(space) = space_of(app, state, item.node, Some(item.id)).await? else { return Ok(()) };
-    require(state, item.node, space, space.cost_of_copy(space.source_bytes))
+    // Emptying the whole trash would delete the item itself.
+    require(state, item.node, space, space.cost_of_copy(space.source_bytes)).map_err(|failure| {
+        failure.hint(
+            "to free space on that node, delete other items with `holm trash empty ID`, delete snapshots or images, or enlarge \
+             its disk. A restore with --name instead of --replace-disk needs no space",
+        )
+    })
 }
 
 /// An estimate of the data that a repository's index lists, before compression.
@@ -81,11 +87,12 @@ pub(super) fn require(state: &State, node: NodeId, space: RestoreSpace, needed_b
     }
     let detail = format!(
         "node {} has too little space for the restore, so the VM was not changed. The restored disks need about {} in \
-         addition to the current ones, and {} are available, including the trash",
+         addition to the current ones, and {} are available",
         node_name(state, node),
         text::bytes(needed_bytes),
         text::bytes(space.usable_bytes)
     );
     Err(Failure::new(Code::StorageFull, detail)
-        .hint("delete snapshots, images or VMs on that node, or enlarge its disk"))
+        .hint("to free space on that node, run `holm trash empty` (for every project, add --all-projects), delete snapshots or \
+         images, or enlarge its disk"))
 }

@@ -15,7 +15,7 @@ import { FormPanel } from '../widgets/panel';
 function described(trashMs: number): string {
   return trashMs === 0
     ? 'The trash is off. Holm deletes disks at once.'
-    : `${durationInWords(trashMs / 1000)}. A node that needs space deletes its oldest items earlier.`;
+    : `${durationInWords(trashMs / 1000)}. Items go earlier only if running guests or the log run out of space.`;
 }
 
 function typed(trashMs: number): string {

@@ -24,6 +24,7 @@ function introduction({ kind, node }: TrashItem): string {
 export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: TrashItem }): VNode {
   const [name, setName] = useState('');
   const [isReplacing, setReplacing] = useState(false);
+  const [discards, setDiscards] = useState(false);
   const [isOff, setOff] = useState(false);
   const [image, setImage] = useState('');
   const [project, setProject] = useState(item.project || homeProject());
@@ -38,7 +39,7 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
     const { warnings } = await write('post', '/v1/trash/{item}/restore', {
       path: { item: item.id },
       project,
-      body,
+      body: { ...body, discard_snapshots: discards || undefined },
     });
     notify(`Restoring ${body.name ?? item.name}${site}.`, warnings);
   }
@@ -49,12 +50,13 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
       command={holm('trash restore', [item.id], {
         name: body.name ?? (needsName && 'NAME'),
         'replace-disk': replaces,
+        'discard-snapshots': discards,
         off: body.off,
         image: body.image,
         project,
       })}
       submitLabel={replaces && hasVm ? 'Replace disks' : 'Restore'}
-      isDestructive={replaces && hasVm}
+      isDestructive={(replaces && hasVm) || discards}
       onSubmit={submit}
     >
       <p>{introduction(item)}</p>
@@ -88,6 +90,14 @@ export function RestoreItemPanel({ item, newer }: { item: TrashItem; newer?: Tra
           }
           value={isReplacing}
           onChange={setReplacing}
+        />
+      )}
+      {item.kind !== 'vm' && item.snapshots.length > 0 && may('PATCH /v1/vms/{vm}') && (
+        <CheckField
+          label="Discard snapshots"
+          help="Permanently deletes the snapshots that only this item has. Otherwise Holm refuses a restore that would lose one."
+          value={discards}
+          onChange={setDiscards}
         />
       )}
       {replaces && hasVm && (

@@ -20,7 +20,7 @@ export function trashText(data: string, trashMs: number | undefined): string {
     return `If the trash is on, it keeps ${data} for a limited time. Otherwise you cannot undo this.`;
   }
   if (trashMs === 0) return `The trash is off, so Holm permanently deletes ${data}. You cannot undo it.`;
-  return `The trash keeps ${data} for ${durationInWords(trashMs / 1000)}, or less if the node needs the space.`;
+  return `The trash keeps ${data} for ${durationInWords(trashMs / 1000)}.`;
 }
 
 export function deletionText(subject: string, trashMs: number | undefined, isPurged: boolean): string {

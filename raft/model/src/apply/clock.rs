@@ -83,13 +83,7 @@ impl Cx<'_> {
             run.since = moved(run.since, c.by_ms);
             run.healthy_since = run.healthy_since.map(|at| moved(at, c.by_ms));
         }
-        for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
-            let item = self.state.trash.get_mut(&id).expect("the item was just listed");
-            item.since = moved(item.since, c.by_ms);
-            if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
-                *at = moved(*at, c.by_ms);
-            }
-        }
+        self.step_trash_clock(now, c.by_ms);
         // A backup that seems to be in the future would never become too old.
         self.state.backups = self.state.backups.iter().map(|(vm, at)| (*vm, now.min(*at))).collect();
         self.step_backup_clock(now, c.by_ms);
@@ -101,6 +95,27 @@ impl Cx<'_> {
         let message = codes::clock_moved(&(c.by_ms / 1_000));
         self.event(Kind::Cluster, "clock", "clock", "clock-moved", message);
         Ok(Outcome::Nothing)
+    }
+
+    /// An item keeps the dates of its deletion and its expiry. If the step passes the expiry, the item keeps its remaining time
+    /// instead, so that neither a downtime nor a wrong clock empties the trash.
+    fn step_trash_clock(&mut self, now: Timestamp, by_ms: i64) {
+        let (keeps_dates, trash_ms) = (self.supports(Feature::KeptTrash), self.state.policy.trash_ms);
+        let step = |at: Timestamp| if keeps_dates { at.min(now) } else { moved(at, by_ms) };
+        for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
+            let item = self.state.trash.get_mut(&id).expect("the item was just listed");
+            if keeps_dates && now.since_ms(item.kept_since()) >= trash_ms {
+                item.counts_from = Some(moved(item.kept_since(), by_ms));
+            }
+            (item.since, item.counts_from) = (step(item.since), item.counts_from.map(step));
+            if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
+                *at = step(*at);
+            }
+        }
+        for (node, mut evictions) in self.state.alerts.evictions.clone() {
+            evictions.last_at = moved(evictions.last_at, by_ms);
+            self.state.alerts.evictions.insert(node, evictions);
+        }
     }
 
     /// Moves the build timeout of each VM that needs a cell, the pauses after refusals, and the reservations of quota.

@@ -3,8 +3,9 @@
 use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::command::{DeleteVm, DeleteVolume, EmptyTrash, PurgeVm, ReportTrash, TrashContent};
 use crate::records::guest::GuestSeed;
-use crate::records::trash::{Cause, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
+use crate::records::trash::{Cause, Evictions, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
 use crate::records::vm::VmStatus;
+use crate::rules::names::qualified_name;
 use crate::rules::trash_removal::{Removal, obstacle};
 use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
@@ -58,6 +59,28 @@ impl Cx<'_> {
         self.discard_item(id);
     }
 
+    /// Deletes an item before its time, and records that for the alerts.
+    fn evict_item(&mut self, id: TrashId, why: Message) {
+        let item = &self.state.trash[&id];
+        // A pending item that is gone never had files.
+        let is_loss = item.stage == Stage::Stored
+            && !self.state.is_spare(item)
+            && !self.state.has_expired(item, self.at);
+        if is_loss && self.supports(Feature::KeptTrash) {
+            let earlier = self.state.alerts.evictions.get(&item.node).filter(|it| it.is_recent(self.at));
+            let Evictions { mut names, count, .. } = earlier.cloned().unwrap_or_default();
+            names.push(match item.project.as_str() {
+                "" => item.name.clone(),
+                project => qualified_name(project, &item.name),
+            });
+            names.truncate(Evictions::NAMES_MAX);
+            let (node, evictions) = (item.node, Evictions { last_at: self.at, names, count: count + 1 });
+            self.state.alerts.evictions.insert(node, evictions);
+        }
+        self.note_eviction(id);
+        self.delete_item(id, why);
+    }
+
     /// Lets the node delete the files of an item, wherever they are.
     pub(super) fn discard_item(&mut self, id: TrashId) {
         let Some(item) = self.state.trash.get_mut(&id) else { return };
@@ -90,8 +113,7 @@ impl Cx<'_> {
             let was_promised = item.stage == Stage::Stored
                 || item.stage == Stage::Pending && item.keeps && item.cause == Cause::Deleted;
             if was_promised {
-                self.note_eviction(*id);
-                self.delete_item(*id, codes::trash_item_gave_way(&node));
+                self.evict_item(*id, codes::trash_item_gave_way(&node));
             }
             self.state.trash.remove(id);
         }
@@ -124,14 +146,15 @@ impl Cx<'_> {
         let seed_bytes =
             |item: &TrashItem| item.vm.as_ref().and_then(|vm| vm.seed.as_ref()).map_or(0, GuestSeed::bytes);
         let stored = self.state.trash.values().filter(|item| item.gives_way());
-        let mut stored: Vec<_> = stored.map(|item| (item.rank(), item.id, seed_bytes(item))).collect();
+        let is_promised = |item| self.supports(Feature::KeptTrash) && !self.state.is_spare(item);
+        let mut stored: Vec<_> =
+            stored.map(|item| ((is_promised(item), item.rank()), item.id, seed_bytes(item))).collect();
         stored.sort_unstable();
         let mut bytes = 0;
         for (newer, (_, id, own_bytes)) in stored.into_iter().rev().enumerate() {
             bytes += own_bytes;
             if newer >= ITEMS_MAX || bytes > SEED_BYTES_MAX {
-                self.note_eviction(id);
-                self.delete_item(id, codes::trash_full(&ITEMS_MAX));
+                self.evict_item(id, codes::trash_full(&ITEMS_MAX));
             }
         }
     }
@@ -142,6 +165,7 @@ impl Cx<'_> {
             self.state.trash.remove(&id);
         }
         self.state.files.remove(&node);
+        self.state.alerts.evictions.remove(&node);
     }
 
     /// Leaves the items of a deleted project to the administrators, so that a later project with its name does not see them.

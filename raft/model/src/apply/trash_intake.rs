@@ -174,6 +174,7 @@ impl Cx<'_> {
             began: self.revision,
             hold: None,
             from_top: false,
+            counts_from: None,
         }
     }
 

@@ -117,4 +117,5 @@ kinds! {
     AuditExportFailing: "audit-export-failing", Warning, "audit", AuditExport;
     VmUsbUnavailable: "vm-usb-unavailable", Critical, "vms", Usb;
     VmLongPause: "vm-long-pause", Warning, "backups", Pauses;
+    TrashEvicted: "trash-evicted", Warning, "disks", KeptTrash;
 }

@@ -9,7 +9,8 @@
 //!              (none)
 //! ```
 //!
-//! Items count against no quota and no node. A node that needs the space deletes stored items, and reports them as gone.
+//! Items count against no quota and no node. A node whose guests or log run out of space deletes stored items, and reports
+//! them as gone.
 
 use serde::{Deserialize, Serialize};
 
@@ -53,6 +54,28 @@ pub struct TrashItem {
     /// Whether the VM counted against the quota of the top, and not against a lent share.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_top: bool,
+    /// Set if a downtime has outlasted the item's time, which then counts from here. From cluster version 11.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub counts_from: Option<Timestamp>,
+}
+
+/// The items that one node has recently lost before their time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Evictions {
+    pub last_at: Timestamp,
+    /// The qualified names of the first items.
+    pub names: Vec<String>,
+    pub count: usize,
+}
+
+impl Evictions {
+    pub const NAMES_MAX: usize = 10;
+    /// How long the loss is reported.
+    const REPORTED_MS: u64 = 24 * 3_600_000;
+
+    pub fn is_recent(&self, now: Timestamp) -> bool {
+        now.since_ms(self.last_at) < Self::REPORTED_MS
+    }
 }
 
 /// Delays the expiry of the disks that a rollout or its undo has removed.
@@ -170,7 +193,16 @@ impl TrashItem {
         !self.keeps && self.cause == Cause::Left && matches!(self.source, Source::Placement { .. })
     }
 
-    /// Whether Holm may evict the item for lack of space. Every other deletion asks `trash_removal::obstacle`.
+    /// The time from which the item's time in the trash counts.
+    pub fn kept_since(&self) -> Timestamp {
+        let released = match self.hold {
+            Some(Hold::Undoable(at) | Hold::Ended(at)) => Some(at),
+            Some(Hold::Open(_)) | None => None,
+        };
+        released.into_iter().chain(self.counts_from).fold(self.since, Ord::max)
+    }
+
+    /// Whether Holm may evict the item to keep guests and the log writable. Every other deletion asks `trash_removal::obstacle`.
     pub fn gives_way(&self) -> bool {
         self.stage == Stage::Stored && self.cause != Cause::Lost
     }

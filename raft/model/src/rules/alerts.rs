@@ -6,6 +6,7 @@ mod nodes;
 mod readiness;
 mod recovery;
 mod rollouts;
+mod trash;
 mod updates;
 mod usb;
 mod verdict;
@@ -62,6 +63,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         | Kind::UpsUnreadable
         | Kind::UpsBatteryWorn => &[Rule::Node(nodes::conditions)],
         Kind::DiskFilling => &[Rule::Node(nodes::disk_filling)],
+        Kind::TrashEvicted => &[Rule::Node(trash::evicted)],
         Kind::DiskUnrecorded => &[Rule::Node(nodes::disk_unrecorded)],
         Kind::DiskMissing => &[
             Rule::Node(nodes::disk_missing),

@@ -3,6 +3,7 @@
 use crate::records::site::{Site, Undo};
 use crate::records::site_journal::JournalEntry;
 use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
+use crate::records::vm::Vm;
 use crate::records::volume::FileProblem;
 use crate::rules::rollouts::open_rollout;
 use crate::state::replicated::State;
@@ -51,12 +52,19 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
 impl State {
     /// When Holm deletes `item` because of its age.
     pub fn expiry_of(&self, item: &TrashItem) -> Option<Timestamp> {
-        let since = match item.hold {
-            Some(Hold::Undoable(at) | Hold::Ended(at)) => at.max(item.since),
-            Some(Hold::Open(_)) | None => item.since,
-        };
         (item.stage == Stage::Stored && obstacle(self, item, Removal::Expiry).is_none())
-            .then(|| Timestamp(since.0.saturating_add(self.policy.trash_ms)))
+            .then(|| Timestamp(item.kept_since().0.saturating_add(self.policy.trash_ms)))
+    }
+
+    /// Whether `item` is a copy that a migration has left, and the disks that moved are not in doubt. Any request may take its space.
+    pub fn is_spare(&self, item: &TrashItem) -> bool {
+        let is_in_doubt = |vm: &Vm| {
+            let node = vm.claim.as_ref().and_then(|claim| self.nodes.get(&claim.node));
+            node.is_none_or(|node| !node.up) || self.vault.lost.contains_key(&vm.id)
+        };
+        item.cause == Cause::Migrated
+            && obstacle(self, item, Removal::Expiry).is_none()
+            && !item.vm.as_ref().and_then(|vm| self.vms.get(&vm.id)).is_some_and(is_in_doubt)
     }
 
     pub fn has_expired(&self, item: &TrashItem, now: Timestamp) -> bool {

@@ -1,11 +1,12 @@
 //! The alerts of a cluster. They are tracked only while a target exists.
 
-use imbl::Vector;
+use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 
 use crate::records::alert::{Alert, AlertKey, AlertPolicy, AlertTarget};
+use crate::records::trash::Evictions;
 use crate::state::table::Table;
-use crate::values::id::{Revision, Timestamp};
+use crate::values::id::{NodeId, Revision, Timestamp};
 use crate::values::shared::Shared;
 
 /// Alerts, their targets and their policy.
@@ -21,6 +22,9 @@ pub struct Alerts {
     pub last_id: u64,
     /// The highest revision of any alert.
     pub changed: Revision,
+    /// The evidence for `trash-evicted`, which is also recorded without a target. From cluster version 11.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub evictions: OrdMap<NodeId, Evictions>,
 }
 
 impl Alerts {

@@ -174,6 +174,7 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
         began: Revision(4),
         hold: None,
         from_top: false,
+        counts_from: None,
     }
 }
 
@@ -305,6 +306,20 @@ fn snapshot_with_held_items_is_read_and_written_unchanged() {
         state.trash.insert(held.id, held);
     }
     super::cells::check("snapshot-held-trash.mp", &state);
+}
+
+#[test]
+fn postponed_expiry_and_evictions_are_written_unchanged() {
+    let cluster = super::samples().into_iter().take(1);
+    let mut state = state_under(
+        10,
+        cluster.chain([networks::disk_image(), vm_actions::create(), volumes::local_volume(16)]),
+    );
+    let postponed = TrashItem { counts_from: Some(Timestamp(7)), ..item(&state, 70, Source::Volumes) };
+    state.trash.insert(ITEM, postponed);
+    let evictions = Evictions { last_at: Timestamp(5), names: vec!["web".into()], count: 1 };
+    state.alerts.evictions.insert(NODE, evictions);
+    check("snapshot-trash-evictions.mp", &state);
 }
 
 #[test]

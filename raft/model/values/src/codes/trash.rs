@@ -6,6 +6,7 @@ codes! {
     trash_item_expired();
     trash_item_gave_way(node);
     trash_full(max);
+    problem_trash_evicted(node, items);
     trash_item_has_no_disk(name);
     trash_item_lost(name, node, id);
     trash_item_lost_twin(name, node, id);

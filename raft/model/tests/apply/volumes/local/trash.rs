@@ -186,6 +186,18 @@ fn item_expires_only_after_its_time() {
 }
 
 #[test]
+fn clock_moves_only_an_expiry_that_it_would_pass() {
+    const DAY: u64 = 24 * 3_600_000;
+    for (by_ms, expiry) in [(DAY / 2, 1 + DAY), (3 * DAY, 1 + 4 * DAY)] {
+        let (mut state, item) = deleted();
+        let leadership = state.leadership.unwrap().revision;
+        tell(&mut state, Command::SetClock(SetClock { leadership, by_ms: by_ms.cast_signed() })).unwrap();
+        let item = &state.trash[&item];
+        assert_eq!((item.since, state.expiry_of(item)), (Timestamp(1), Some(Timestamp(expiry))));
+    }
+}
+
+#[test]
 fn files_in_the_trash_without_a_record_never_expire() {
     let (mut state, item) = (with_root_disk(), TrashId(Uuid::from_u128(901)));
     state.policy.trash_ms = 0;
