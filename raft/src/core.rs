@@ -14,6 +14,7 @@ use tokio::sync::{Notify, RwLock, watch};
 use tokio::time::Instant;
 
 use crate::applied::Waiters;
+use crate::generation::rivals::Rivalry;
 use crate::identity::Identity;
 use crate::leadership::leases::shared::Leases;
 use crate::leadership::loads::Loads;
@@ -49,6 +50,8 @@ pub(crate) struct Core {
     pub(crate) published: watch::Receiver<Arc<Published>>,
     pub(crate) waiting: Arc<Waiters>,
     pub(crate) status: watch::Sender<RaftStatus>,
+    /// The latest meeting with another recovery, which can belong to an earlier generation.
+    pub(crate) rivalry: watch::Sender<Option<Rivalry>>,
     pub(crate) log_clock: Arc<LogClock>,
     /// The leadership under which this process last compared the members' wall clocks, and when.
     pub(crate) clocks_compared: Mutex<Option<(Revision, Instant)>>,

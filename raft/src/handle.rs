@@ -19,6 +19,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use crate::core::{Core, deadline_after};
+use crate::generation::rivals::Rivalry;
+use crate::generation::survey::Member;
 use crate::host::blocking;
 use crate::host::runtime::Runtime;
 use crate::identity::Identity;
@@ -66,6 +68,17 @@ impl Handle {
 
     pub fn node_id(&self) -> NodeId {
         self.core.node()
+    }
+
+    /// A node of another recovery of this cluster, until a person has chosen one of the two.
+    pub fn rival(&self) -> Option<Member> {
+        let rivalry = self.core.rivalry.borrow();
+        rivalry.as_ref().filter(|it| it.own == self.core.identity.generation()).map(|it| it.rival.clone())
+    }
+
+    /// Changes whenever [`rival`](Self::rival) may have.
+    pub fn watch_rivalry(&self) -> watch::Receiver<Option<Rivalry>> {
+        self.core.rivalry.subscribe()
     }
 
     /// Knows the members' keys, for the other services of this node.

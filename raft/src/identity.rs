@@ -39,8 +39,8 @@ pub struct Identity {
     pub bounds: Bounds,
 }
 
-/// A generation of a cluster (see [`crate::generation`]). Two that were opened apart from each other may have one number; the
-/// order of their groups says which of them is advised to follow the other.
+/// A generation of a cluster (see [`crate::generation`]). Two that were opened apart from each other may have one number, and
+/// are then [rivals](crate::generation::rivals).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Generation {
     pub number: u32,

@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::core::Core;
 use crate::forward;
-use crate::generation::{Superseded, plan, superseded};
+use crate::generation::{Superseded, plan, rivals, superseded};
 use crate::handle::Handle;
 use crate::host::fatal::essential;
 use crate::host::wire::{self, Listener};
@@ -170,7 +170,10 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
 
     let (read_barrier, queue) = read_barrier::new();
     let (outbox, outgoing) = mpsc::unbounded_channel();
+    // Others must see a choice in this node's first response. The watcher reports a file that cannot be read.
+    let rivalry = watch::Sender::new(rivals::Rivalry::read(&config.data_dir).unwrap_or_default());
     let core = Arc::new(Core {
+        rivalry,
         data_dir: config.data_dir,
         advertise,
         identity,
@@ -254,6 +257,7 @@ fn tasks(
     spawn("membership", members::run(share(), timing.replace_voter_after).boxed());
     spawn("member addresses", members::follow(share()).boxed());
     spawn("generation", superseded::watch(share()).boxed());
+    spawn("rival recoveries", rivals::watch(share()).boxed());
     spawn("forwarding", forward::run(share(), outgoing).boxed());
     spawn("keys", keys::run(share(), members).boxed());
     spawn("status", status::publish(share()).boxed());

@@ -140,6 +140,7 @@ impl Daemon {
             Some(place) => place.command(&self.program),
             None => Command::new(&self.program),
         };
+        command.env("HOLMD_SIMULATE_DISKS", "true");
         if let Some(steps) = &self.steps {
             steps.apply(&mut command);
         }
@@ -248,7 +249,6 @@ impl Daemon {
             .arg("--run-dir")
             .arg(self.run_dir())
             .env("RUST_BACKTRACE", "1")
-            .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_NETWORKS", self.setup.networks.to_string())
             .stdin(Stdio::null());
         if let Some(path) = &self.setup.search_path {

@@ -15,7 +15,7 @@ use holm_model::vm::Availability;
 use holm_model::{rolling_reboot, shutdown, upgrade};
 use holm_node_base::app::Shared;
 use holm_node_base::host::clock;
-use holm_node_base::host::lvm::{Lvm, PATTERNS};
+use holm_node_base::host::lvm::{self, Lvm};
 use holm_release::Installation;
 use holm_vmm::task::Task;
 
@@ -172,19 +172,11 @@ fn of_lvm(root: &Path, used: &StorageUse) -> Option<Gap> {
             return Some((LVM_UNKNOWN.to_owned(), clip(&text)));
         }
     };
-    let is_visible = |path: &&String| match holm_node_base::host::lvm::names_of(root, path) {
-        Ok(names) => !visibility.hides(&Vec::from_iter(names.iter().map(String::as_str))),
-        Err(error) => error.kind() != std::io::ErrorKind::NotFound,
+    let device = match used.has_devices && !visibility.hides_guest_disks() {
+        true => None,
+        false => Some(used.shared.iter().find(|path| visibility.shows(root, path))?.as_str()),
     };
-    let patterns = match used.has_devices && !visibility.hides_guest_disks() {
-        true => PATTERNS.to_owned(),
-        false => format!("\"r|^{}|\"", used.shared.iter().find(is_visible)?),
-    };
-    let text = format!(
-        "Put {patterns} first in `global_filter` in \
-         /etc/lvm/lvm.conf, and remove each \"a|…|\" that accepts another name of the device. See \"Hide guest disks from LVM\" in the manual"
-    );
-    Some((LVM_GAP.to_owned(), clip(&text)))
+    Some((LVM_GAP.to_owned(), clip(&lvm::advice(device))))
 }
 
 #[cfg(test)]

@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use holm_api::check::SHMEM_HUGE_PAGES;
 use holm_model::condition::{BOOT_HELPER_MISSING, KVM_MISSING};
-use holm_model::hypervisors::expects_real_guests;
+use holm_model::hypervisors::is_top_without_vms;
 use holm_model::migration_facts::{ADDRESS_BITS, NESTED_STATE};
 use holm_model::node::{HYPERVISOR_SHA256, HypervisorFacts, HypervisorKind};
 use holm_model::{State, guests, image};
+use holm_node_base::health::compares_hosts;
 use holm_vmm::boot_helper::Grub;
 use holm_vmm::cloud_hypervisor::{ProgramFinder, file_sha256};
 use holm_vmm::host::{self, KvmFacts};
@@ -53,15 +54,19 @@ fn shmem_huge_pages() -> Option<String> {
 }
 
 /// The condition of a node that cannot run the kinds of guests that its cluster has.
-pub fn condition(state: &State, facts: &HypervisorFacts, is_auto: bool) -> Option<(&'static str, String)> {
+pub fn condition(
+    state: &State,
+    facts: &HypervisorFacts,
+    expects_real_guests: bool,
+) -> Option<(&'static str, String)> {
     match facts.kind {
-        HypervisorKind::CloudHypervisor if needs_boot_helper(state) => {
+        HypervisorKind::CloudHypervisor if needs_boot_helper(state) && facts.reason.is_empty() => {
             Grub::find().err().map(|missing| (BOOT_HELPER_MISSING, missing.to_owned()))
         }
-        HypervisorKind::Simulated if is_auto && expects_real_guests(state) => {
+        HypervisorKind::Simulated if expects_real_guests => {
             let message = format!(
-                "the cluster runs real guests, but this node only simulates its VMs: {}. Then restart holmd. To \
-                 simulate on purpose, set `hypervisor.kind` to `simulated` in holmd.toml",
+                "the VMs of this node are simulated and run no guests: {}. Then restart holmd. To simulate on purpose, set \
+                 `hypervisor.kind` to `simulated` in holmd.toml",
                 facts.reason
             );
             Some((KVM_MISSING, message))
@@ -70,9 +75,10 @@ pub fn condition(state: &State, facts: &HypervisorFacts, is_auto: bool) -> Optio
     }
 }
 
-/// Whether [`condition`] is the same in both states. Placement depends on it, so a change is reported at once.
+/// Whether the conditions about the hypervisor are the same in both states. Placement depends on them, so a change is reported at once.
 pub fn has_same_inputs(before: &State, now: &State) -> bool {
-    expects_real_guests(before) == expects_real_guests(now)
+    is_top_without_vms(before) == is_top_without_vms(now)
+        && compares_hosts(before) == compares_hosts(now)
         && (before.images.ptr_eq(&now.images) || needs_boot_helper(before) == needs_boot_helper(now))
 }
 

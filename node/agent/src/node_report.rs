@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportNode};
 use holm_model::condition::{
-    CLONE_QUIET_MS, DISK_FULL, DISK_HUNG, DISK_READ_ONLY, STORAGE_UNRECOGNISED, TASK_FAILING,
-    TEST_GUEST_FAILED,
+    CLONE_QUIET_MS, DISK_FULL, DISK_HUNG, DISK_READ_ONLY, KVM_MISSING, RIVAL_RECOVERY, STORAGE_UNRECOGNISED,
+    TASK_FAILING, TEST_GUEST_FAILED,
 };
 use holm_model::host_devices::Offer;
 use holm_model::host_software::HostSoftware;
@@ -20,15 +20,17 @@ use holm_model::resources::PCPU;
 use holm_model::usb::UsbReport;
 use holm_model::version::Feature;
 use holm_model::{
-    BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, rolling_reboot, screen,
+    BootId, Inventory, Outcome, Reason, Reply, ResourceClass, Revision, VmId, hypervisors, rolling_reboot,
+    screen,
 };
 use holm_node_base::app::Shared;
 use holm_node_base::app::recognition::Recognition;
 use holm_node_base::config::{InventoryConfig, RebootConfig};
 use holm_node_base::consensus::propose::propose_after;
 use holm_node_base::health::{self, Facts, HostProbe, ProbePaths, SmartSource, SmartWatch};
-use holm_node_base::host::clock;
 use holm_node_base::host::time_window::is_known_zone;
+use holm_node_base::host::{clock, lvm};
+use holm_raft::generation::rivals;
 use holm_vmm::cloud_hypervisor::{firmware, landlock};
 use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
@@ -81,8 +83,10 @@ pub struct NodeSettings {
     pub software: tokio::sync::watch::Receiver<Option<HostSoftware>>,
     /// Likewise.
     pub usb: tokio::sync::watch::Receiver<Option<UsbReport>>,
-    /// Whether `hypervisor.kind` is `auto`.
-    pub is_auto: bool,
+    /// None if the host has no LVM.
+    pub lvm_filter: tokio::sync::watch::Receiver<Option<String>>,
+    /// Whether a simulation would be a fault.
+    pub expects_real_guests: bool,
     pub cpu: Cpu,
     pub reboot: RebootConfig,
     pub power_off: RebootConfig,
@@ -109,7 +113,9 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut guest_failure = here.guest_failure.clone();
     let mut software = here.software.clone();
     let mut usb = here.usb.clone();
+    let mut lvm_filter = here.lvm_filter.clone();
     let mut tasks = app.tasks.watch();
+    let mut rivalry = app.raft.watch_rivalry();
     let mut web = app.web.facts.subscribe();
     let mut inputs = app.raft.watch_part(|before, now| {
         before.version() == now.version()
@@ -193,7 +199,9 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = guest_failure.changed() => {}
             Ok(()) = software.changed() => {}
             Ok(()) = usb.changed() => {}
+            Ok(()) = lvm_filter.changed() => {}
             Ok(()) = tasks.changed() => {}
+            Ok(()) = rivalry.changed() => {}
             Ok(()) = web.changed() => {}
         }
     }
@@ -274,6 +282,7 @@ async fn next_report(
     found.extend(
         failed_devices::condition(app, &known.state).map(|problem| (health::VM_DEVICE_FAILED, problem)),
     );
+    found.extend(app.raft.rival().map(|rival| (RIVAL_RECOVERY, rivals::describe(&rival))));
     found.extend(app.power.borrow().clone());
     found.extend(app.address_conditions.borrow().clone());
     found.extend(app.storage.unreadable_files.lock().clone().map(|problem| (FILES_UNREADABLE, problem)));
@@ -289,7 +298,13 @@ async fn next_report(
         );
         found.insert("TimeZoneUnknown", message);
     }
-    found.extend(hypervisor_facts::condition(&known.state, &facts, here.is_auto).filter(|_| !is_witness));
+    found.extend(
+        hypervisor_facts::condition(&known.state, &facts, here.expects_real_guests).filter(|_| !is_witness),
+    );
+    if hypervisors::is_top_without_vms(&known.state) {
+        // The fault of the hypervisor still keeps VMs away.
+        found.remove(KVM_MISSING);
+    }
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);
@@ -304,6 +319,7 @@ async fn next_report(
         host_facts::capabilities(&here.cpu, &facts, boots_disks, landlock::check(), host.watchdog);
     capabilities.extend(host_facts::confinement(&facts, holm_vmm::confinement::check()));
     capabilities.extend(topology.capabilities());
+    capabilities.extend(here.lvm_filter.borrow().clone().map(|value| (lvm::CAPABILITY.into(), value)));
     if !is_witness {
         let fault = app.hypervisor.check_screens().err();
         capabilities.insert(screen::CAPABILITY.into(), fault.unwrap_or_else(|| screen::AVAILABLE.into()));

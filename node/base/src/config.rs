@@ -160,6 +160,12 @@ impl Config {
         settings::shown(self)
     }
 
+    /// Nodes for development and tests must leave the disks, the packages and the settings of the machine that they share alone.
+    pub fn shares_host(&self) -> bool {
+        self.reboot.is_development
+            || std::env::var_os("HOLMD_SIMULATE_DISKS").is_some_and(|value| value == "true")
+    }
+
     /// Whether a service listens where other hosts reach it.
     pub fn is_exposed(&self) -> bool {
         [&self.peer, &self.api].into_iter().any(|service| !service.listen.ip().is_loopback())

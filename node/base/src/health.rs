@@ -19,4 +19,4 @@ pub use facts::{Facts, Watchdog};
 pub use links::{HostAddress, host_addresses};
 pub use probe::{HostProbe, ProbePaths};
 pub use smart::{SmartSource, SmartWatch};
-pub use trial::defer_during_trial;
+pub use trial::{compares_hosts, defer_during_trial, excuse_for_rollout};

@@ -12,7 +12,9 @@ use std::path::PathBuf;
 use clap::{Parser, Subcommand};
 
 pub use self::guests::{AllowGuests, Shim, StopGuests, TestGuest, Variant, Watchdog};
-pub use self::install::{HypervisorRelease, Init, InstallHypervisor, Join, Node, VmStorage};
+pub use self::install::{
+    HypervisorRelease, Init, InstallHypervisor, InstallLvmFilter, Join, Node, VmStorage,
+};
 pub use self::release::{Adopt, CheckRelease, Spare};
 pub use self::repair::{Recover, Reset, SetAddress};
 pub use self::run::Run;
@@ -43,6 +45,11 @@ pub enum Command {
     ///
     /// The ROM is made from Debian's package `ovmf`, or else from that of this host's distribution.
     InstallHypervisor(InstallHypervisor),
+    /// Keep this host's LVM away from the disks of guests, with a filter in /etc/lvm/lvm.conf.
+    ///
+    /// New VMs with two copies and new shared volumes need the filter on every node that has LVM. `holmd init` and `holmd join`
+    /// install it too. A filter of the host's own is never changed.
+    InstallLvmFilter(InstallLvmFilter),
     /// Install the systemd units in /etc/systemd/system, for programs that `cargo install` has put in /usr/local/bin.
     InstallUnits,
     /// Run the daemon.

@@ -1,4 +1,4 @@
-//! The commands of `holmd`. All of them except `run`, `line` and `watchdog --enable` work on this host's files, without the REST API.
+//! The commands of `holmd`. All of them except `run`, `line` and `watchdog --enable` work on this host's files, and need no REST API.
 
 mod adopt;
 mod check_release;
@@ -8,6 +8,7 @@ mod guests;
 mod hypervisor_release;
 mod init;
 mod install_hypervisor;
+mod install_lvm_filter;
 mod join;
 mod line;
 mod new_node;
@@ -65,6 +66,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Command::CheckRelease(args) => check_release::run(&args),
         Command::Guard { id } => guard::run(&Installation::any(), &id).map_err(Into::into),
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
+        Command::InstallLvmFilter(args) => install_lvm_filter::run(&args),
         Command::InstallUnits => units::install(),
         Command::Line { data_dir, run_dir } => line::run(Dirs { data: data_dir, run: run_dir }, version),
         Command::Run(args) => run::run(args, page),

@@ -21,6 +21,7 @@ pub mod images;
 mod intent;
 pub mod join_tokens;
 pub mod keypairs;
+mod lvm_filter;
 mod names;
 pub mod networks;
 pub mod next_actions;

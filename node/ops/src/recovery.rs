@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use holm_api::Code;
+use holm_model::command::PeopleChange;
+use holm_model::condition::RIVAL_RECOVERY;
 use holm_model::vm::{VmStatus, WantPower};
 use holm_model::{Command, Reason, State};
 use holm_node_base::app::App;
+use holm_raft::Handle;
+use holm_raft::generation::rivals;
 
-use super::Result;
+use super::{Caller, Failure, Result};
 
 /// Longest wait for this node's first report. `holm` waits five seconds for an answer.
 const REPORT_WAIT: Duration = Duration::from_secs(2);
@@ -46,4 +51,25 @@ pub fn refuse_second_run(state: &State, command: &Command) -> Result<()> {
         _ => None,
     };
     risk.map_or(Ok(()), |risk| Err(Reason::WrongState { message: risk }.into()))
+}
+
+/// Refuses a user's change while the cluster has a rival, because the changes of one side will be lost.
+pub(crate) fn refuse_beside_rival(
+    raft: &Handle,
+    state: &State,
+    caller: &Caller,
+    command: &Command,
+) -> Result<()> {
+    // People must be able to look at the cluster.
+    let is_sign_in = matches!(command, Command::ChangePeople(it) if matches!(**it, PeopleChange::SignIn(_) | PeopleChange::EndSignIn { .. }));
+    if state.generations.is_empty() || is_sign_in || caller.is_node() || caller.cell().is_some() {
+        return Ok(());
+    }
+    // The reports from before a choice still have the condition.
+    let mut current = state.nodes.values().filter(|node| node.up && !state.awaits_report_of(node.id));
+    let reported = || {
+        current.find_map(|node| Some(node.report.as_ref()?.conditions.get(RIVAL_RECOVERY)?.message.clone()))
+    };
+    let cause = raft.rival().map(|rival| rivals::describe(&rival)).or_else(reported);
+    cause.map_or(Ok(()), |cause| Err(Failure::new(Code::WrongState, cause)))
 }

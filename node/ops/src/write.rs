@@ -127,6 +127,8 @@ pub fn attempt<'a>(
             intent.project.known(state)?;
             let command = build(state)?;
             crate::versions::refuse_raise(state, &command)?;
+            crate::recovery::refuse_beside_rival(raft, state, &intent.caller, &command)?;
+            crate::lvm_filter::refuse_unfiltered(state, &command)?;
             Ok(command)
         };
         match &intent.rehearsal {

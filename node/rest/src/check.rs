@@ -86,7 +86,15 @@ async fn list_problems(State(app): State<Shared>, caller: Caller) -> Result<Json
     let read = app.raft.read(QUORUM_TIMEOUT).await;
     let (has_quorum, published) = (read.is_ok(), read.unwrap_or_else(|_| app.raft.state()));
     let readings = readings(&app, &published.state, has_quorum).await;
-    run_blocking(move || Json(problems::list(visible_problems(&published.state, &project, &readings)))).await
+    run_blocking(move || {
+        let mut all = visible_problems(&published.state, &project, &readings);
+        // The top itself reads this list only for its rollouts.
+        if caller.name.starts_with("top/") {
+            all.iter_mut().for_each(|it| holm_node_base::health::excuse_for_rollout(it, &published.state));
+        }
+        Json(problems::list(all))
+    })
+    .await
 }
 
 async fn readings(app: &Shared, state: &holm_model::State, has_quorum: bool) -> Readings {

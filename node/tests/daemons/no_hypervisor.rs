@@ -91,22 +91,28 @@ async fn vms_leave_or_await_a_lost_hypervisor() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_existing_vms_stay_simulated_in_a_real_cluster() {
+async fn only_existing_vms_stay_simulated() {
     let mut n1 = Daemon::auto("n1", &["init"], false).await;
+    until_fault(&n1, "cloud-hypervisor").await;
+    n1.stop();
+    n1.restart().await;
+    n1.until("it simulates", async |node| {
+        (node.try_get("/v1/nodes/n1").await?.json["hypervisor"]["kind"] == "simulated").then_some(())
+    })
+    .await;
     n1.make_guest().await;
     create(&n1, "old", "pinned").await;
-    let n2 = Daemon::auto("n2", &["join", "--seed", &n1.peer], true).await;
-    until_fault(&n1, "simulated").await;
-    let n3 = Daemon::auto("n3", &["join", "--seed", &n1.peer], false).await;
-    until_fault(&n3, "cloud-hypervisor").await;
-
     n1.stop();
+    // An earlier release has simulated without a setting, and has written no marker.
+    std::fs::remove_file(n1.data_dir().join("real-hypervisor")).expect("the node has a marker");
     n1.start_auto().await;
-    n2.post("/v1/vms/old/stop", json!({})).await.expect(202);
-    n2.until_status("old", "SHUTOFF").await;
-    n2.post("/v1/vms/old/start", json!({})).await.expect(202);
-    assert_eq!(n2.until_status("old", "ACTIVE").await["hypervisor"]["kind"], "simulated");
+    until_fault(&n1, "simulated").await;
 
-    n2.delete("/v1/vms/old").await.expect(202);
+    n1.post("/v1/vms/old/stop", json!({})).await.expect(202);
+    n1.until_status("old", "SHUTOFF").await;
+    n1.post("/v1/vms/old/start", json!({})).await.expect(202);
+    assert_eq!(n1.until_status("old", "ACTIVE").await["hypervisor"]["kind"], "simulated");
+
+    n1.delete("/v1/vms/old").await.expect(202);
     until_fault(&n1, "cloud-hypervisor").await;
 }

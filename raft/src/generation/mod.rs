@@ -7,6 +7,7 @@
 
 pub mod plan;
 mod restore;
+pub mod rivals;
 pub(crate) mod superseded;
 pub mod survey;
 pub mod verdict;

@@ -11,7 +11,7 @@ use holm_model::NodeId;
 use holm_trust::Trust;
 use serde::{Deserialize, Serialize};
 
-use super::survey::{Survey, ask};
+use super::survey::{Member, Survey, ask};
 use crate::core::Core;
 use crate::host::fatal::stop_for_outside_cause;
 use crate::host::{durable, files};
@@ -22,6 +22,7 @@ pub(crate) const FILE: &str = "superseded.json";
 const AT_START: Duration = Duration::from_millis(500);
 /// A node that has heard no leader for so long looks for a later generation, as often.
 const SILENCE: Duration = Duration::from_secs(3);
+const NOT_RECORDED: &str = "cannot record that the cluster has a newer generation";
 
 /// A data directory of an earlier generation than the cluster has now.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -77,10 +78,20 @@ impl Superseded {
         }
     }
 
-    fn by(data_dir: &Path, own: Generation, survey: &Survey, addr: &str) -> Option<Self> {
-        let generation = survey.generation;
-        let found = || NewerMember { generation, name: survey.name.clone(), addr: addr.to_owned() };
-        (generation.number > own.number).then(|| Self { dir: data_dir.to_owned(), found: found() })
+    pub(super) fn new(data_dir: &Path, survey: &Survey, member: &Member) -> Self {
+        let found = NewerMember {
+            generation: survey.generation,
+            name: member.name.clone(),
+            addr: member.addr.clone(),
+        };
+        Self { dir: data_dir.to_owned(), found }
+    }
+
+    pub(super) fn end_process(&self) -> ! {
+        match self.remember() {
+            Ok(()) => stop_for_outside_cause(&self.to_string()),
+            Err(error) => stop_for_outside_cause(&format!("{NOT_RECORDED}: {error}")),
+        }
     }
 }
 
@@ -94,7 +105,11 @@ pub(crate) async fn search_before_start(
     let others = addrs.filter(|(node, _)| *node != identity.node);
     let asked = others.map(|(node, addr)| async move {
         let survey = ask(trust, identity, node, &addr, AT_START).await?;
-        Superseded::by(data_dir, identity.generation(), &survey, &addr)
+        let own = identity.generation();
+        // `rivals::watch` deals with a generation that a person has chosen.
+        let member = Member { node, name: survey.name.clone(), addr };
+        (survey.generation.number > own.number && !survey.settles(own))
+            .then(|| Superseded::new(data_dir, &survey, &member))
     });
     let found = join_all(asked).await.into_iter().flatten().max_by_key(|it| it.found.generation);
     found.as_ref().map_or(Ok(()), Superseded::remember)?;
@@ -113,9 +128,7 @@ pub(crate) async fn watch(core: Arc<Core>) {
         match search_before_start(&core.trust, &core.identity, &core.data_dir, others.into_iter()).await {
             Ok(None) => {}
             Ok(Some(superseded)) => stop_for_outside_cause(&superseded.to_string()),
-            Err(error) => stop_for_outside_cause(&format!(
-                "cannot record that the cluster has a newer generation: {error}"
-            )),
+            Err(error) => stop_for_outside_cause(&format!("{NOT_RECORDED}: {error}")),
         }
     }
 }

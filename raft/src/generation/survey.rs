@@ -14,6 +14,7 @@ use holm_trust::Trust;
 use openraft::Instant as _;
 use serde::{Deserialize, Serialize};
 
+use super::rivals::Choice;
 use crate::core::Core;
 use crate::data_dir::Error;
 use crate::identity::{Generation, Identity};
@@ -48,6 +49,9 @@ pub struct Survey {
     /// The names of the VMs whose disks have copies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replicated_vms: Vec<String>,
+    /// A person's choice between two recoveries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub choice: Option<Choice>,
 }
 
 /// A node as another one knows it.
@@ -92,6 +96,7 @@ impl Core {
             members: state.nodes.values().map(member).collect(),
             voters: configs.iter().map(|voters| voters.iter().copied().map(node_id).collect()).collect(),
             replicated_vms: state.mirrors().map(|(vm, _)| qualified_name(&vm.project, &vm.name)).collect(),
+            choice: self.rivalry.borrow().as_ref().and_then(|it| it.choice),
         }
     }
 
@@ -110,7 +115,7 @@ impl Core {
 impl Survey {
     /// What a caller may know that is no member: the generation, by which it would join.
     pub(crate) fn for_stranger(self) -> Self {
-        Self { cluster: self.cluster, generation: self.generation, ..Self::default() }
+        Self { cluster: self.cluster, generation: self.generation, choice: self.choice, ..Self::default() }
     }
 }
 
@@ -135,27 +140,34 @@ pub fn survey<'a>(data_dir: &'a Path, addr: &'a str) -> BoxFuture<'a, Result<Opt
     })
 }
 
-/// The generation of the cluster at `addr`, of which the node in `data_dir` may not have heard: one that was restored from a backup
+/// Asks the node at `addr`, of which the node in `data_dir` may not have heard: a cluster that was restored from a backup
 /// has other members. None if no member of the same cluster answers there.
 ///
 /// # Errors
 /// If the node's data cannot be read.
-pub fn generation_at<'a>(
+pub fn survey_at<'a>(
     data_dir: &'a Path,
     own_addr: &'a str,
     addr: &'a str,
-) -> BoxFuture<'a, Result<Option<Generation>, Error>> {
+) -> BoxFuture<'a, Result<Option<Survey>, Error>> {
     Box::pin(async move {
         let identity = Identity::load(data_dir)?;
         let trust = Credentials::open(data_dir)?.trust(&identity, own_addr)?;
-        let Ok(client) = open(addr, WAIT, |stream| trust.connect_to_any(stream)).await else {
-            return Ok(None);
-        };
-        let caller = Caller::new(identity.group(), identity.node, NodeId(0));
-        let answer = within(WAIT, client.survey(context(WAIT), caller)).await;
-        let survey = answer.ok().and_then(Result::ok).and_then(|it| message_pack::decode::<Survey>(&it).ok());
-        Ok(survey.filter(|survey| survey.cluster == identity.cluster).map(|survey| survey.generation))
+        Ok(ask_any(&trust, &identity, addr, WAIT).await)
     })
+}
+
+/// Asks whichever node of the cluster is at `addr`. If it does not know this node, it reveals only its generation.
+pub(crate) async fn ask_any(
+    trust: &Trust,
+    identity: &Identity,
+    addr: &str,
+    wait: Duration,
+) -> Option<Survey> {
+    let client = open(addr, wait, |stream| trust.connect_to_any(stream)).await.ok()?;
+    let caller = Caller::new(identity.group(), identity.node, NodeId(0));
+    let answer = within(wait, client.survey(context(wait), caller)).await.ok()?.ok()?;
+    message_pack::decode::<Survey>(&answer).ok().filter(|survey| survey.cluster == identity.cluster)
 }
 
 /// What the node at `addr` has, if it is of the same cluster.

@@ -29,9 +29,7 @@ impl SurveyResults {
         let own = &self.own;
         let of_others = || self.others.iter().filter_map(|(member, survey)| Some((member, survey.as_ref()?)));
         let newest = of_others()
-            .filter(|(_, other)| {
-                other.generation.group != own.generation.group && other.generation > own.generation
-            })
+            .filter(|(_, other)| other.generation.number > own.generation.number)
             .max_by_key(|(_, other)| other.generation);
         if let Some((member, other)) = newest {
             return Verdict::Follow { generation: other.generation, member: member.clone() };
@@ -148,9 +146,7 @@ mod tests {
         let follow = Verdict::Follow { generation: generation(2, 7), member: member(3) };
         assert_eq!(found.verdict(), follow);
         found.own.generation = generation(2, 6);
-        assert_eq!(found.verdict(), follow, "two survivors have opened one each");
-        found.own.generation = generation(2, 8);
-        assert_eq!(found.verdict(), lost(&[2, 3], false), "and only one of them follows the other");
+        assert_eq!(found.verdict(), lost(&[2, 3], false), "only a person chooses between two recoveries");
         found.own.generation = generation(3, 9);
         assert_eq!(found.verdict(), lost(&[2, 3], false));
     }

@@ -4,14 +4,14 @@ use std::io;
 use std::path::Path;
 
 use crate::data_dir::Error;
-use crate::generation::{plan, superseded};
+use crate::generation::{plan, rivals, superseded};
 use crate::host::{files, reserve};
 use crate::identity::{self, FILE};
 use crate::membership::{address_overrides, credentials, join, other_host};
 use crate::{snapshot, store};
 
 /// Files of a node beside its log and its snapshot.
-const FILES: [&str; 10] = [
+const FILES: [&str; 12] = [
     credentials::NEWER_KEYS_FILE,
     credentials::KEY_FILE,
     credentials::MEMBERS_FILE,
@@ -19,6 +19,8 @@ const FILES: [&str; 10] = [
     other_host::FILE,
     superseded::FILE,
     plan::FILE,
+    rivals::FILE,
+    rivals::KNOWN_FILE,
     address_overrides::FILE,
     store::PROBE_FILE,
     reserve::FILE,

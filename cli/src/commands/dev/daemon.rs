@@ -43,7 +43,8 @@ where
     S: AsRef<OsStr>,
 {
     let mut command = tokio::process::Command::new(holmd);
-    command.args(args).stdin(Stdio::null()).kill_on_drop(true);
+    // A new node would otherwise change the LVM settings of this machine.
+    command.args(args).env("HOLMD_SIMULATE_DISKS", "true").stdin(Stdio::null()).kill_on_drop(true);
     let verb = command.as_std().get_args().next().unwrap_or_default().to_string_lossy().into_owned();
     let output = command.output().await.map_err(Error::file("run", holmd))?;
     if output.status.success() {

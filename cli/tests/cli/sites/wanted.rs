@@ -48,7 +48,10 @@ pub(super) fn restore_stopped(cluster: &Cluster) -> String {
     let text = |key: &str| node[key].as_str().unwrap().to_owned();
     std::fs::remove_dir_all(text("data_dir")).unwrap();
     let mut init = Command::new(cluster.dev.holm.with_file_name("holmd"));
-    init.env_clear().env("HOLMD_NETWORKS", "false").current_dir(cluster.dir.path());
+    init.env_clear()
+        .env("HOLMD_SIMULATE_DISKS", "true")
+        .env("HOLMD_NETWORKS", "false")
+        .current_dir(cluster.dir.path());
     init.args(["init", "--restore", "state.holm", "--passphrase-file", "passphrase"]);
     for (option, key) in
         [("--data-dir", "data_dir"), ("--name", "name"), ("--peer-listen", "peer"), ("--api-listen", "api")]

@@ -43,6 +43,8 @@ link set lo up
 address add $address/24 dev vec0
 link set vec0 up
 END
+# The settings of LVM are those of the machine.
+export HOLMD_SIMULATE_DISKS=true
 # Each connection gets a shell. Only the site's network namespaces reach this port.
 socat -t 600 TCP-LISTEN:7000,fork,reuseaddr EXEC:/bin/sh,nofork,stderr 3>&- &
 # This shell also collects orphaned processes.

@@ -80,7 +80,7 @@ impl HypervisorConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum HypervisorChoice {
-    /// Use Cloud Hypervisor. If it does not work, and neither this node nor its cluster has had it, simulate VMs.
+    /// Use Cloud Hypervisor. If it does not work, accept no VMs, and simulate only the VMs that were simulated before.
     #[default]
     Auto,
     /// Use only Cloud Hypervisor. If it does not work on this host, the node reports that and accepts no VMs.

@@ -1,8 +1,8 @@
 //! Chooses the hypervisor driver, for the daemon and for the commands that work without it.
 //!
-//! `auto` simulates only while neither this node nor its cluster has had a real hypervisor. Afterwards it uses the real
-//! driver even if that cannot start guests. That driver reports the fault, adopts running guests, and works again as soon
-//! as the cause is fixed. Witnesses, and nodes whose VMs were always simulated, keep the simulated driver.
+//! `auto` uses the real driver even if that cannot start guests. That driver reports the fault, adopts running guests, and works
+//! again as soon as the cause is fixed. Only development clusters, witnesses, and nodes whose VMs an earlier release has simulated
+//! fall back to the simulated driver.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -18,10 +18,11 @@ use holm_vmm::simulated::Simulated;
 use holm_vmm::{confinement, durable};
 
 use crate::config::{Config, HypervisorChoice, HypervisorConfig};
+use crate::health::compares_hosts;
 
 /// The file in the data directory that records that the node has used the real driver.
 pub const MARKER: &str = "real-hypervisor";
-/// How long a new node waits for the cluster state before it simulates.
+/// How long a new node waits for the cluster state, which shows whether it is a witness.
 const STATE_PATIENCE: Duration = Duration::from_secs(3);
 /// How often a node that simulates checks whether it still may.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -57,7 +58,7 @@ pub async fn confirm(
         // If the state arrives later, `until_outdated` corrects the choice.
         let has_joined = states.wait_for(|published| published.state.nodes.get(&me).is_some());
         drop(tokio::time::timeout(STATE_PATIENCE, has_joined).await);
-        if must_be_real(&raft.state().state, me) {
+        if has_to_change(raft).await {
             driver = real(config, data_dir)?;
         }
     }
@@ -76,20 +77,32 @@ pub async fn until_outdated(driver: &dyn Hypervisor, config: &Config, data_dir: 
         return std::future::pending().await;
     }
     // Without the marker, the next process could simulate and restart again. The node takes no new VMs meanwhile.
-    while !must_be_real(&raft.state().state, raft.node_id()) || mark(data_dir).is_err() {
+    while !has_to_change(raft).await || mark(data_dir).is_err() {
         cadence::tick(PERIOD).await;
     }
-    tracing::warn!("the cluster runs real guests, so this node restarts its daemon and stops simulating VMs");
+    tracing::warn!("this node has no simulated VMs, so it restarts its daemon with the real hypervisor");
+}
+
+/// Whether a simulation on this node would be a fault.
+pub fn expects_real_guests(config: &Config) -> bool {
+    config.hypervisor.kind != HypervisorChoice::Simulated && !config.reboot.is_development
 }
 
 async fn is_fallback(config: &Config, driver: &dyn Hypervisor) -> bool {
-    config.hypervisor.kind == HypervisorChoice::Auto && driver.facts().await.kind == HypervisorKind::Simulated
+    expects_real_guests(config) && driver.facts().await.kind == HypervisorKind::Simulated
+}
+
+/// The change is permanent, so an outdated state must not decide it.
+async fn has_to_change(raft: &Handle) -> bool {
+    let me = raft.node_id();
+    must_be_real(&raft.state().state, me)
+        && raft.read(STATE_PATIENCE).await.is_ok_and(|current| must_be_real(&current.state, me))
 }
 
 fn must_be_real(state: &State, me: NodeId) -> bool {
     let Some(node) = state.nodes.get(&me).filter(|node| !node.witness) else { return false };
-    let has_simulated_vms = hypervisors::simulates(node) && state.vms_on(me).next().is_some();
-    !has_simulated_vms && hypervisors::expects_real_guests(state)
+    // Another driver would fail the upgrade or the reboot.
+    !(hypervisors::simulates(node) && (state.vms_on(me).next().is_some() || compares_hosts(state)))
 }
 
 /// Earlier releases wrote no marker, but their guests have left records.

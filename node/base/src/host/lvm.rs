@@ -5,14 +5,21 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use holm_release::Installation;
 use holm_vmm::durable::{self, Sync};
 use regex_lite::Regex;
 
-pub const PATTERNS: &str = r#""r|^/dev/drbd|", "r|^/dev/loop|", "r|^/dev/holm/|""#;
+use crate::config::{Config, HypervisorChoice};
+
+/// The capability of a node whose host has LVM. Its value is [`PRESENT`], or else the obstacle and the next step.
+pub const CAPABILITY: &str = "lvm_filter";
+pub const PRESENT: &str = "present";
+pub const SETTINGS: &str = "etc/lvm/lvm.conf";
+const PATTERNS: &str = r#""r|^/dev/drbd|", "r|^/dev/loop|", "r|^/dev/holm/|""#;
 /// A name of the kind that udev gives to every physical volume.
 const UDEV_NAME: &str = "/dev/disk/by-id/lvm-pv-uuid-0";
 const TIME_LIMIT: &str = "30s";
@@ -27,10 +34,31 @@ pub enum Error {
     OwnFilter,
     #[error("the filter would hide {0}, which this host may need")]
     OwnDevice(String),
+    #[error(
+        "{0} is in use on this host, so it was not hidden. If LVM has activated the volume group of a guest, run `vgchange -an GROUP`"
+    )]
+    InUse(String),
+    #[error("{0} is not a block device below /dev")]
+    NoDevice(String),
     #[error("LVM did not accept the filter, so lvm.conf was restored")]
     NotAccepted,
     #[error("cannot access LVM's files ({0})")]
     Io(#[from] io::Error),
+}
+
+/// The root of the files of this node's LVM. None for a node of a test or a development cluster, unless it has a root of its own.
+pub fn root_of(config: &Config) -> Option<PathBuf> {
+    let root = Installation::any().root().to_owned();
+    // Only `holmd run` reads the variable into the settings.
+    let simulates = config.hypervisor.kind == HypervisorChoice::Simulated
+        || std::env::var_os("HOLMD_HYPERVISOR").is_some_and(|it| it == "simulated");
+    (root != Path::new("/") || !(simulates || config.shares_host())).then_some(root)
+}
+
+/// The next step for a node whose LVM sees the disks of guests, or the shared volume `device`.
+pub fn advice(device: Option<&str>) -> String {
+    let option = device.map(|path| format!(" --device {path}")).unwrap_or_default();
+    format!("Run `holmd install-lvm-filter{option}` as root on that node")
 }
 
 pub struct Lvm {
@@ -63,39 +91,84 @@ impl Lvm {
         if self.visibility()?.hides_guest_disks() {
             return Ok(false);
         }
-        if setting(&self.run(&["config"])?, "global_filter").is_some() {
-            return Err(Error::OwnFilter);
+        self.add_filter("", &Visibility::hides_guest_disks).map(|()| true)
+    }
+
+    /// Adds a pattern for the device of a shared volume. Returns false if it was already hidden.
+    pub fn hide_device(&self, path: &str) -> Result<bool, Error> {
+        if !is_device(path) || path.contains(['"', '|', '\\', '[', ']', '^']) {
+            return Err(Error::NoDevice(path.to_owned()));
         }
-        let line = format!("global_filter = [ {PATTERNS} ]");
-        self.check_own_devices(&line)?;
-        let file = self.root.join("etc/lvm/lvm.conf");
+        if !self.visibility()?.shows(&self.root, path) {
+            return Ok(false);
+        }
+        // The kernel refuses this for a disk that the host itself uses.
+        let exclusive = fs::File::options().read(true).custom_flags(nix::libc::O_EXCL).open(path);
+        if exclusive.is_err_and(|error| error.kind() == ErrorKind::ResourceBusy) {
+            return Err(Error::InUse(path.to_owned()));
+        }
+        let literal = |it: char| {
+            if it.is_alphanumeric() || "/-_:".contains(it) { it.to_string() } else { format!("[{it}]") }
+        };
+        let pattern = format!(", \"r|^{}$|\"", path.chars().map(literal).collect::<String>());
+        self.add_filter(&pattern, &|it| !it.shows(&self.root, path)).map(|()| true)
+    }
+
+    /// Writes Holm's filter with the patterns `more`, or adds them to it. A filter of the host is never changed.
+    fn add_filter(&self, more: &str, is_done: &dyn Fn(&Visibility) -> bool) -> Result<(), Error> {
+        let file = self.root.join(SETTINGS);
         let file = file.canonicalize().unwrap_or(file);
         let old = match fs::read_to_string(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             read => read?,
         };
+        let start = format!("global_filter = [ {PATTERNS}");
+        let new = if setting(&self.run(&["config"])?, "global_filter").is_none() {
+            self.check_own_devices()?;
+            with_device_setting(&old, &format!("{start}{more} ]"))
+        } else if old.contains(&start) && !more.is_empty() {
+            old.replace(&start, &format!("{start}{more}"))
+        } else {
+            return Err(Error::OwnFilter);
+        };
         let mode = file.metadata().map_or(0o644, |it| it.mode() & 0o777);
-        durable::replace(&file, with_device_setting(&old, &line).as_bytes(), mode, Sync::Yes)?;
-        if !self.visibility().is_ok_and(|it| it.hides_guest_disks()) {
+        durable::replace(&file, new.as_bytes(), mode, Sync::Yes)?;
+        if !self.visibility().is_ok_and(|it| is_done(&it)) {
             durable::replace(&file, old.as_bytes(), mode, Sync::Yes)?;
             return Err(Error::NotAccepted);
         }
-        Ok(true)
+        Ok(())
     }
 
-    fn check_own_devices(&self, line: &str) -> Result<(), Error> {
-        // LVM cannot read a secondary DRBD device, so `pvs` would not list it.
-        let mut devices = fs::read_dir(self.root.join("sys/block"))?.flatten();
-        if let Some(drbd) = devices.find(|it| it.file_name().to_string_lossy().starts_with("drbd")) {
-            return Err(Error::OwnDevice(format!("/dev/{}", drbd.file_name().display())));
+    /// Refuses a filter that would hide a device of the host. On a node that has VMs, the devices of guests are not among those.
+    fn check_own_devices(&self) -> Result<(), Error> {
+        let mut of_guests = r#""r|^/dev/drbd|", "r|^/dev/holm/|""#.to_owned();
+        for device in fs::read_dir(self.root.join("sys/block"))?.flatten() {
+            let name = device.file_name().to_string_lossy().into_owned();
+            // LVM cannot read a secondary DRBD device, so `pvs` would not list it.
+            if name.starts_with("drbd") && !self.is_replicated_disk(&name) {
+                return Err(Error::OwnDevice(format!("/dev/{name}")));
+            }
+            let file = fs::read_to_string(device.path().join("loop/backing_file")).unwrap_or_default();
+            if is_file_of_copy(&file) || self.root.join("run/holm-loops").join(&name).exists() {
+                of_guests += &format!(", \"r|^/dev/{name}(p[0-9]+)?$|\"");
+            }
         }
-        let list = |line: &str| {
-            let config = format!("devices {{ hints = \"none\" {line} }}");
+        let list = |patterns: &str| {
+            let config = format!("devices {{ hints = \"none\" global_filter = [ {patterns} ] }}");
             let text = self.run(&["pvs", "--readonly", "--noheadings", "-o", "pv_name", "--config", &config]);
             text.map(|text| BTreeSet::from_iter(text.split_whitespace().map(str::to_owned)))
         };
-        let (before, after) = (list("")?, list(line)?);
+        let (before, after) = (list(&of_guests)?, list(PATTERNS)?);
         before.difference(&after).next().map_or(Ok(()), |lost| Err(Error::OwnDevice(lost.clone())))
+    }
+
+    /// Whether the DRBD device of this name also has a name below `/dev/holm`.
+    fn is_replicated_disk(&self, name: &str) -> bool {
+        let entries = |dir: PathBuf| fs::read_dir(dir).into_iter().flatten().flatten().map(|it| it.path());
+        let mut disks =
+            entries(self.root.join("dev/holm")).flat_map(entries).filter_map(|it| it.metadata().ok());
+        disks.any(|it| name == format!("drbd{}", nix::sys::stat::minor(it.rdev())))
     }
 
     fn run(&self, arguments: &[&str]) -> Result<String, Error> {
@@ -115,8 +188,17 @@ impl Lvm {
     }
 }
 
+fn is_device(path: &str) -> bool {
+    path.starts_with("/dev/") && fs::metadata(path).is_ok_and(|it| it.file_type().is_block_device())
+}
+
+fn is_file_of_copy(path: &str) -> bool {
+    let pattern = Regex::new(r"/(copies/[0-9a-f-]{36}/root|volumes/[0-9a-f-]{36})\.img");
+    pattern.expect("the pattern is constant").is_match(path)
+}
+
 /// All names of the device at `path`. LVM uses the device if it accepts any of them.
-pub fn names_of(root: &Path, path: &str) -> io::Result<Vec<String>> {
+fn names_of(root: &Path, path: &str) -> io::Result<Vec<String>> {
     let device = Path::new(path).canonicalize()?;
     let number = device.metadata()?.rdev();
     let number = format!("{}:{}", nix::sys::stat::major(number), nix::sys::stat::minor(number));
@@ -155,6 +237,12 @@ impl Visibility {
     /// Whether the devices that Holm creates are hidden.
     pub fn hides_guest_disks(&self) -> bool {
         self.hides(&["/dev/drbd1000", "/dev/holm/vm/disk"]) && self.hides(&["/dev/loop1000"])
+    }
+
+    /// Whether `path` is a block device of this host that LVM may use.
+    pub fn shows(&self, root: &Path, path: &str) -> bool {
+        let is_hidden = |names: Vec<String>| self.hides(&Vec::from_iter(names.iter().map(String::as_str)));
+        is_device(path) && !names_of(root, path).is_ok_and(is_hidden)
     }
 
     /// Whether the one device that has all these names is hidden.

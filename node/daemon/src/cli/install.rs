@@ -47,7 +47,7 @@ pub struct Node {
     pub release: HypervisorRelease,
     #[command(flatten)]
     pub storage: VmStorage,
-    /// Set up the LVM filter, huge pages, time synchronisation and, with --start, the watchdog. Allow reboots, shutdowns and
+    /// Set up huge pages, time synchronisation and, with --start, the watchdog. Allow reboots, shutdowns and
     /// updates through Holm. Prints the steps that remain for you.
     #[arg(long)]
     pub prepare_host: bool,
@@ -84,10 +84,17 @@ pub struct HypervisorRelease {
 }
 
 impl HypervisorRelease {
-    pub fn is_given(&self) -> bool {
-        self.hypervisor_release.is_some()
-            || self.hypervisor_sha256.is_some()
-            || self.firmware_sha256.is_some()
+    /// An option that is on the command line. The variables can be set for all commands of a host.
+    pub fn typed(&self) -> Option<&'static str> {
+        let options = [
+            ("--hypervisor-release", "HOLMD_HYPERVISOR_RELEASE", &self.hypervisor_release),
+            ("--hypervisor-sha256", "HOLMD_HYPERVISOR_SHA256", &self.hypervisor_sha256),
+            ("--firmware-sha256", "HOLMD_FIRMWARE_SHA256", &self.firmware_sha256),
+        ];
+        let mut typed = options
+            .into_iter()
+            .filter(|(_, variable, value)| value.is_some() && std::env::var(variable).ok() != **value);
+        typed.next().map(|(option, ..)| option)
     }
 }
 
@@ -106,6 +113,17 @@ pub struct VmStorage {
     /// Erase the disk with this serial number, and use it as --storage-device. An adoption passes this option.
     #[arg(long, hide = true, value_name = "SERIAL", conflicts_with_all = ["storage_device", "storage_file"])]
     pub erase_disk: Option<String>,
+}
+
+/// `holmd install-lvm-filter`
+#[derive(Debug, Args)]
+pub struct InstallLvmFilter {
+    /// Data directory of this node.
+    #[arg(long, env = "HOLMD_DATA_DIR", default_value = DEFAULT_DATA_DIR, value_name = "DIR")]
+    pub data_dir: PathBuf,
+    /// Also hide this block device, which is for a shared volume. Can be repeated.
+    #[arg(long = "device", value_name = "PATH")]
+    pub devices: Vec<String>,
 }
 
 /// `holmd init`

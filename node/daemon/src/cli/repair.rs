@@ -19,9 +19,13 @@ pub struct Recover {
     #[arg(long, value_name = "NODE")]
     pub confirm_node_off: Vec<String>,
     /// Rejoin a cluster that was recovered without this node. The node keeps its id and its VMs. If the cluster was
-    /// restored from a backup on new hosts, give the peer address of one of them.
+    /// restored from a backup on new hosts, give the peer address of one of them. If the cluster was recovered twice, this
+    /// chooses the other recovery.
     #[arg(long, conflicts_with = "confirm_node_off", value_name = "HOST:PORT", num_args = 0..=1, default_missing_value = "")]
     pub follow: Option<String>,
+    /// If the cluster was recovered twice, choose the recovery of this node. The nodes of the other one rejoin with their disks.
+    #[arg(long, conflicts_with_all = ["confirm_node_off", "follow"])]
+    pub keep: bool,
 }
 
 /// `holmd set-address`

@@ -63,13 +63,13 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
             from => screen_rom::install(from),
         };
     }
+    ensure!(
+        args.release.hypervisor_release.is_none() || !Path::new(RELEASE_DIR).is_dir(),
+        "--hypervisor-release would have no effect, because Holm prefers the hypervisor of its own release. To use another one, run \
+         `rm {RELEASE_DIR}`, and then run this command again"
+    );
     if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
-    }
-    if Path::new(RELEASE_DIR).is_dir() {
-        print(&format!(
-            "Warning: Holm prefers the hypervisor of its release in {RELEASE_DIR}. To use another one, remove that link."
-        ));
     }
     Ok(())
 }

@@ -85,9 +85,9 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool, members: Option<&M
     if node.install_hypervisor {
         install_hypervisor::install_missing(None, &node.release, members.and_then(hypervisor_of).as_ref())
             .context("--install-hypervisor failed, so the node was not created")?;
-    } else if node.release.is_given() {
-        print(
-            "Warning: the release and the checksums of the hypervisor have no effect without --install-hypervisor.",
+    } else if let Some(option) = node.release.typed() {
+        bail!(
+            "{option} has no effect without --install-hypervisor, so the node was not created. Add that option, or omit {option}"
         );
     }
     std::fs::create_dir_all(data_dir)
@@ -97,6 +97,7 @@ pub fn prepare(node: &Node, config: &Config, is_closed: bool, members: Option<&M
     if node.prepare_host {
         host::prepare(&Installation::any(), config, data_dir);
     } else {
+        host::filter_lvm(config);
         host::note_storage(data_dir);
     }
     Ok(())

@@ -2,6 +2,7 @@
 //! it stands and what to type. With them it writes a plan, which the running daemon restarts to carry out.
 
 mod advice;
+mod rivals;
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -11,7 +12,8 @@ use holm_node_base::config::Config;
 use holm_node_base::host::clock;
 use holm_raft::generation::Superseded;
 use holm_raft::generation::plan::{Deadline, Plan, Step};
-use holm_raft::generation::survey::{Member, Survey, SurveyResults, generation_at, survey};
+use holm_raft::generation::rivals::Rivalry;
+use holm_raft::generation::survey::{Member, Survey, SurveyResults, survey, survey_at};
 use holm_raft::generation::verdict::Verdict;
 use holm_raft::identity::{Generation, Identity};
 
@@ -25,6 +27,7 @@ const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
 const SOCKET_WAIT: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(200);
 const MEMBER_WAIT: Duration = Duration::from_secs(15);
+const NO_DAEMON: &str = "the daemon of this node does not respond. Start it with `systemctl start holmd`, and then run this command again";
 const NOT_YET_A_MEMBER: &str = "This node has not rejoined yet, because the recovered cluster has not contacted it. It keeps waiting. \
     If it was removed there, it can only join as a new node, with `holmd reset` and `holmd join`. \
     It still has the disks of its VMs, which may be their only copies.";
@@ -52,6 +55,8 @@ pub(super) struct Decision {
     pub ends: Option<Generation>,
     plan: Option<Plan>,
     is_written: bool,
+    /// The meeting with another recovery that this decision ends. Without a plan, the other side is chosen.
+    settles: Option<Rivalry>,
     /// The text before the wait for the daemon.
     pub before: String,
     after: Option<String>,
@@ -69,10 +74,15 @@ impl Decision {
 
     pub async fn carry_out(self, data_dir: &Path, print: &mut dyn FnMut(&str)) -> Result<()> {
         if let Some(plan) = self.plan.as_ref().filter(|_| !self.is_written) {
+            self.settles.iter().try_for_each(|rivalry| rivalry.keep(plan, data_dir))?;
             plan.write(data_dir)?;
         }
         print(&self.before);
-        if let Some(plan) = self.plan {
+        let plan = match (self.plan, &self.settles) {
+            (None, Some(rivalry)) => Some(rivals::yield_to_rival(rivalry, data_dir).await?),
+            (plan, _) => plan,
+        };
+        if let Some(plan) = plan {
             finish(data_dir, &plan).await?;
             let is_done = !matches!(plan.step, Step::Follow) || is_member(data_dir).await?;
             print(if is_done { "Done." } else { NOT_YET_A_MEMBER });
@@ -91,12 +101,16 @@ pub(super) async fn decide(args: &Recover, command: CommandLine<'_>) -> Result<D
     }
     if let Some(member) = args.follow.as_deref().filter(|member| !member.is_empty()) {
         let own = Identity::load(data_dir)?.generation();
-        return match generation_at(data_dir, addr, member).await? {
-            Some(generation) if generation.group == own.group => bail!(
+        return match survey_at(data_dir, addr, member).await? {
+            Some(other) if other.generation.group == own.group => bail!(
                 "--follow is not needed, because this node and the node at {member} belong to the same generation of the \
                  cluster"
             ),
-            Some(generation) => Ok(follow(generation)),
+            Some(other) if other.generation.is_rival_of(own) => {
+                let found = survey(data_dir, addr).await?.context(NO_DAEMON)?;
+                rivals::follow(&found.own, &other, member)
+            }
+            Some(other) => Ok(follow(other.generation)),
             None => bail!(
                 "no node of this cluster responds at {member}. Give --follow the peer address of a running node, which has \
                  port 7461 by default"
@@ -116,6 +130,21 @@ pub(super) async fn decide(args: &Recover, command: CommandLine<'_>) -> Result<D
     let verdict = found.verdict();
     if let (Verdict::Follow { generation, .. }, true) = (&verdict, args.follow.is_some()) {
         return Ok(follow(*generation));
+    }
+    let rivalry = rivals::find(data_dir, &found)?;
+    match (&rivalry, &verdict) {
+        (Some(rivalry), _) if args.follow.is_some() => {
+            return rivals::follow_known(rivalry, &found, data_dir).await;
+        }
+        (Some(rivalry), Verdict::Whole) if args.keep => return rivals::keep(rivalry, &found),
+        (Some(rivalry), Verdict::Whole) if args.confirm_node_off.is_empty() => {
+            return Ok(Decision { before: rivals::advice(rivalry, &found, command), ..Decision::default() });
+        }
+        (None, _) if args.keep => {
+            bail!("--keep is not needed, because this node has not met another recovery of its cluster")
+        }
+        _ if args.keep => bail!("{}", advice(&found, &verdict, command)),
+        _ => {}
     }
     if args.follow.is_some() {
         bail!(
@@ -137,15 +166,24 @@ pub(super) async fn decide(args: &Recover, command: CommandLine<'_>) -> Result<D
     // Others than voters may be stated off too.
     let is_off = |member: &&Member| is_confirmed(member, &args.confirm_node_off);
     let off = found.own.members.iter().filter(is_off).map(|member| member.node).collect();
-    let plan = Plan::open(found.own.generation, *is_complete, off);
+    // The entries of a rival are lost too.
+    let is_complete = *is_complete && rivalry.is_none();
+    let plan = Plan::open(found.own.generation, is_complete, off);
     let before = format!(
         "Node `{}` is starting generation {} of the cluster. {} keep running.",
         found.own.name,
         plan.generation.number,
         if found.own.replicated_vms.is_empty() { "VMs" } else { "Pinned VMs" }
     );
-    let after = Some(next_steps(&found, missing, *is_complete, command));
-    Ok(Decision { ends: Some(found.own.generation), plan: Some(plan), is_written: false, before, after })
+    let after = Some(next_steps(&found, missing, is_complete, command));
+    Ok(Decision {
+        ends: Some(found.own.generation),
+        plan: Some(plan),
+        is_written: false,
+        settles: rivalry,
+        before,
+        after,
+    })
 }
 
 fn follow(generation: Generation) -> Decision {

@@ -9,6 +9,7 @@ use holm_node_agent::guest_test::GuestTest;
 use holm_node_agent::host_facts::Cpu;
 use holm_node_agent::host_parts::DedicatedParts;
 use holm_node_agent::images::{self, Images};
+use holm_node_agent::lvm_filter::LvmFilter;
 use holm_node_agent::node_report::{self, NodeSettings};
 use holm_node_agent::orphans::Orphans;
 use holm_node_agent::{
@@ -20,7 +21,7 @@ use holm_node_background::{host_updates, upgrade};
 use holm_node_base::app::Shared;
 use holm_node_base::config::{Config, HypervisorChoice, profile};
 use holm_node_base::health::{ProbePaths, SmartSource};
-use holm_node_base::host::hypervisor::vm_dir;
+use holm_node_base::host::hypervisor::{expects_real_guests, vm_dir};
 use holm_node_base::lease;
 use holm_vmm::image_store::ImageStore;
 use tokio::runtime::Handle;
@@ -29,14 +30,8 @@ use tokio_util::task::TaskTracker;
 
 use super::tasks::{essential, essential_until_done};
 
-/// Nodes for development and tests must not report the disks or the packages of the machine that they share.
-fn shares_host(config: &Config) -> bool {
-    config.reboot.is_development
-        || std::env::var_os("HOLMD_SIMULATE_DISKS").is_some_and(|value| value == "true")
-}
-
 fn smart_source(config: &Config, data_dir: &Path) -> SmartSource {
-    if shares_host(config) || config.hypervisor.kind == HypervisorChoice::Simulated {
+    if config.shares_host() || config.hypervisor.kind == HypervisorChoice::Simulated {
         return SmartSource::Simulated;
     }
     SmartSource::Below(vec![data_dir.to_owned(), vm_dir(data_dir), data_dir.join("images")])
@@ -70,10 +65,12 @@ pub fn start(
 ) -> Result<()> {
     let boot_id = holm_vmm::host::boot_id().context("cannot read the host's boot id")?;
     let guest_test = GuestTest::new(app.clone(), &config.hypervisor, data_dir)?;
-    let updates = host_updates::Context::new(app.clone(), config, data_dir, boot_id, shares_host(config));
+    let updates = host_updates::Context::new(app.clone(), config, data_dir, boot_id, config.shares_host());
     let (usb_report, usb) = tokio::sync::watch::channel(None);
+    let lvm = LvmFilter::new(config);
     let here = NodeSettings {
         usb,
+        lvm_filter: lvm.capability.subscribe(),
         software: updates.software.subscribe(),
         boot_id,
         peer_addr: config.peer.advertised(),
@@ -86,7 +83,7 @@ pub fn start(
         firmware: config.hypervisor.firmware.clone(),
         binary: config.hypervisor.binary.clone(),
         guest_failure: guest_test.failure.subscribe(),
-        is_auto: config.hypervisor.kind == holm_node_base::config::HypervisorChoice::Auto,
+        expects_real_guests: expects_real_guests(config),
         cpu: Cpu::read(),
         reboot: config.reboot.clone(),
         power_off: config.power_off(),
@@ -101,6 +98,7 @@ pub fn start(
     let drbd = app.mirrors.drbd.clone();
     let report = node_report::run(app.clone(), here, drbd, orphans.clone(), stop.clone());
     essential(tasks, stop, "node report", report);
+    essential(tasks, stop, "LVM filter", lvm.run(stop.clone()));
     essential(tasks, stop, "load", load::run(app.clone(), stop.clone()));
     essential(
         tasks,

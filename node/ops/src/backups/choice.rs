@@ -265,7 +265,8 @@ pub fn of_earlier_vm<'a>(
     backups: impl Iterator<Item = &'a Backup>,
 ) -> Option<&'a Backup> {
     // A VM that has got a used root disk was not created again with a blank one after an accident.
-    let root = state.vault.series.get(&holm_model::DiskId::from(vm.id)).filter(|it| it.is_restored).map(|it| it.id);
+    let root =
+        state.vault.series.get(&holm_model::DiskId::from(vm.id)).filter(|it| it.is_restored).map(|it| it.id);
     let has_root = |it: &Backup| it.vm() == Some(vm.id) && in_backup(it).first() == root.as_ref();
     if restored_from(state, vm).next().is_some()
         || root.is_some() && state.vault.catalog.values().any(has_root)

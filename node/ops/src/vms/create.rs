@@ -122,6 +122,7 @@ pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Sna
     // A dry run imports no blank disk, so the installer takes its place.
     let body = &CreateVm { image: body.iso.clone().unwrap_or_else(|| body.image.clone()), ..*body };
     let command = batch.command(snapshot.state(), &intent.project, body)?;
+    crate::lvm_filter::refuse_unfiltered(snapshot.state(), &command)?;
     let (Batch { ids, names, destination, .. }, actor) = (batch, intent.actor());
     let explanation = if destination == Destination::Here {
         let (published, project) = (snapshot.published(), intent.project.clone());

@@ -26,10 +26,14 @@ pub async fn check(app: &App, path: &str) -> Result<()> {
             .and_then(|joined| joined.ok())
             .flatten();
     }
-    found.map_or(Ok(()), |dir| {
-        Err(Failure::invalid("path", format!("is inside {}, where Holm keeps its own data", dir.display()))
-            .hint("choose a device or a file outside that directory, or create a local volume with a size"))
-    })
+    if let Some(dir) = found {
+        return Err(Failure::invalid(
+            "path",
+            format!("is inside {}, where Holm keeps its own data", dir.display()),
+        )
+        .hint("choose a device or a file outside that directory, or create a local volume with a size"));
+    }
+    crate::lvm_filter::refuse_visible_device(app, path).await
 }
 
 /// Follows symbolic links, and also finds the directories of other nodes on this host.

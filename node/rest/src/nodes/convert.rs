@@ -9,7 +9,7 @@ use holm_model::vm::{Availability, Vm};
 use holm_model::{self as model, NodeId, ResourceClass, State};
 use holm_node_agent::load;
 use holm_node_ops::placement::convert::taint;
-use holm_node_ops::{node_name, timestamp, vm_name};
+use holm_node_ops::{timestamp, vm_name};
 use holm_raft::{Load, RaftStatus};
 use holm_sched::migrating_drain;
 use holm_wording::Worded;

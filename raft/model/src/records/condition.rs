@@ -36,6 +36,8 @@ pub const DISK_FAILING: &str = "DiskFailing";
 pub const DISK_WORN: &str = "DiskWorn";
 /// A background task of the daemon keeps failing.
 pub const TASK_FAILING: &str = "TaskFailing";
+/// The node has met another recovery of its cluster, so the cluster refuses the changes of users.
+pub const RIVAL_RECOVERY: &str = "RivalRecovery";
 /// The capability that names the disks without SMART data. A condition would make the scheduler avoid the node.
 pub const NO_SMART_DATA: &str = "no_smart_data";
 /// Two hosts report as this node. Found by the cluster.

@@ -78,6 +78,7 @@ pub struct Target {
 
 /// The kind of an operation, with its data.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "the state keeps a limited number of operations")]
 pub enum Work {
     Restore(Restore),
     Job(Job),

@@ -1,19 +1,14 @@
 //! Nodes whose hypervisor does not work, and the VMs that cannot start there.
 
-use crate::records::condition::KVM_MISSING;
 use crate::records::node::{HypervisorKind, Node};
 use crate::records::vm::{ObservedState, TaskState, Vm, VmStatus, WantPower};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
 
-/// Whether a node other than a witness has a real hypervisor, or reports that it should have one.
-pub fn expects_real_guests(state: &State) -> bool {
-    let hosts = state.nodes.values().filter(|node| !node.witness);
-    hosts.filter_map(|node| node.report.as_ref()).any(|report| {
-        report.hypervisor.kind == HypervisorKind::CloudHypervisor
-            || report.conditions.contains_key(KVM_MISSING)
-    })
+/// Whether the cluster is a top without VMs of its own, whose nodes need no hypervisor.
+pub fn is_top_without_vms(state: &State) -> bool {
+    !state.cells.cells.is_empty() && state.vms.is_empty()
 }
 
 /// Whether `node` has reported the simulated hypervisor.

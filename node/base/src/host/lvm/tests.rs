@@ -55,6 +55,14 @@ fn own_filter_in_any_file_is_kept() {
 }
 
 #[test]
+fn files_of_copies_are_recognised() {
+    let id = "0192d3a0-0000-7000-8000-000000000001";
+    assert!(is_file_of_copy(&format!("/var/lib/holm/vms/copies/{id}/root.img\n")));
+    assert!(is_file_of_copy(&format!("/var/lib/holm/vms/volumes/{id}.img\n")));
+    assert!(!is_file_of_copy("/srv/volumes/pool.img\n"));
+}
+
+#[test]
 fn own_drbd_device_stays_visible() {
     let Some((root, lvm)) = host(CONFIG) else { return };
     fs::create_dir(root.path().join("sys/block/drbd0")).unwrap();

@@ -43,7 +43,7 @@ pub enum Checked {
     Restart,
     Reboot(Vec<String>),
     ConfirmHardware,
-    Recover(Decision),
+    Recover(Box<Decision>),
 }
 
 impl Checked {
@@ -109,7 +109,7 @@ impl Host {
                 if let Some(fault) = faults.iter().find(|it| it.kind == FaultKind::Disk) {
                     bail!("a recovery needs a working disk: {}", fault.cause);
                 }
-                Checked::Recover(self.decide_recovery(endpoint, options).await?)
+                Checked::Recover(Box::new(self.decide_recovery(endpoint, options).await?))
             }
         })
     }
@@ -121,8 +121,12 @@ impl Host {
 
     async fn decide_recovery(&self, endpoint: Endpoint, options: RecoverCellNode) -> Result<Decision> {
         let RecoverCellNode { confirm_node_off, follow } = options;
-        let args =
-            Recover { data_dir: self.dirs.data.clone(), confirm_node_off, follow: follow.then(String::new) };
+        let args = Recover {
+            data_dir: self.dirs.data.clone(),
+            confirm_node_off,
+            follow: follow.then(String::new),
+            keep: false,
+        };
         let remote = Some((endpoint.cell_name.as_str(), endpoint.node_name.as_str()));
         recover::decide(&args, CommandLine { data_dir: &self.dirs.data, remote }).await
     }

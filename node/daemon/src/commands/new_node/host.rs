@@ -9,13 +9,13 @@ use std::process::Command;
 use anyhow::{Context, Result, anyhow, ensure};
 use holm_node_base::config::Config;
 use holm_node_base::host::clock;
-use holm_node_base::host::lvm::Lvm;
+use holm_node_base::host::lvm::{self, Lvm};
 use holm_release::Installation;
 use holm_vmm::durable::{self, Sync};
 use nix::sys::statfs::{BTRFS_SUPER_MAGIC, XFS_SUPER_MAGIC, statfs};
 
 use crate::commands::output::print;
-use crate::commands::{units, watchdog};
+use crate::commands::{install_lvm_filter, units, watchdog};
 
 const SHMEM: &str = "sys/kernel/mm/transparent_hugepage/shmem_enabled";
 const SHMEM_RULE: &str = "etc/tmpfiles.d/holm-screens.conf";
@@ -23,7 +23,7 @@ const SHMEM_RULE: &str = "etc/tmpfiles.d/holm-screens.conf";
 pub fn prepare(installation: &Installation, config: &Config, data_dir: &Path) {
     let root = installation.root();
     print("Preparing this host:");
-    report("LVM filter", lvm(root));
+    report("LVM filter", install_lvm_filter::install(root, &[]));
     report("Huge pages for screens", huge_pages(root));
     report("Time synchronisation", time(root));
     let permissions = [
@@ -80,15 +80,15 @@ fn manages_services(root: &Path) -> bool {
     root == Path::new("/") && units::systemd_runs()
 }
 
-fn lvm(root: &Path) -> Result<&'static str> {
-    match Lvm::find(root).map(|lvm| lvm.hide_guest_disks()) {
-        None => Ok("not needed, because LVM is not installed"),
-        Some(Ok(true)) => Ok("added to /etc/lvm/lvm.conf"),
-        Some(Ok(false)) => Ok("the disks of guests are already hidden"),
-        Some(Err(error)) => Err(anyhow!(
-            "{error}. LVM can damage the data of guests until you follow \"Hide guest disks from LVM\" in the manual"
-        )),
-    }
+/// Every new node gets the filter. A node without it still runs VMs with local disks.
+pub fn filter_lvm(config: &Config) {
+    let Some(root) = lvm::root_of(config).filter(|root| Lvm::find(root).is_some()) else { return };
+    print(&match install_lvm_filter::install(&root, &[]) {
+        Ok(done) => format!("LVM filter: {done}."),
+        Err(error) => format!(
+            "LVM filter: not installed, so the cluster refuses new VMs with two copies and new shared volumes: {error:#}."
+        ),
+    });
 }
 
 fn huge_pages(root: &Path) -> Result<&'static str> {

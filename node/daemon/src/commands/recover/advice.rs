@@ -33,6 +33,11 @@ impl CommandLine<'_> {
         if let Some((_, node)) = self.remote {
             return self.on(node) + options;
         }
+        self.on_host(options)
+    }
+
+    /// The command for a shell on this node.
+    pub fn on_host(self, options: &str) -> String {
         let data_dir = if self.data_dir == Path::new(DEFAULT_DATA_DIR) {
             String::new()
         } else {
@@ -82,13 +87,14 @@ pub fn node_table(found: &SurveyResults, now: SystemTime) -> String {
         let cells = line.iter().zip(widths).map(|(cell, width)| format!("{cell:width$}"));
         let _ = writeln!(text, "  {}", cells.collect::<Vec<_>>().join("  ").trim_end());
     }
-    if let Some((at, what)) = &own.last_change {
-        let at = SystemTime::UNIX_EPOCH + Duration::from_millis(at.0);
-        let ago = now.duration_since(at).unwrap_or_default();
-        let _ =
-            write!(text, "\nThe last change stored on `{}` was made {}: {what}.", own.name, time_ago(ago));
-    }
-    text
+    text + &last_change(own, now)
+}
+
+/// A sentence with its leading line break. Empty if the node has no change.
+pub fn last_change(survey: &Survey, now: SystemTime) -> String {
+    let Some((at, what)) = &survey.last_change else { return String::new() };
+    let ago = now.duration_since(SystemTime::UNIX_EPOCH + Duration::from_millis(at.0)).unwrap_or_default();
+    format!("\nThe last change stored on `{}` was made {}: {what}.", survey.name, time_ago(ago))
 }
 
 fn heard(survey: &Survey) -> String {
@@ -205,8 +211,8 @@ pub fn next_steps(
         text,
         "The cluster keeps the records of {lost}, including the VMs. {} a host that returns, run `{} \
          --follow`. For each node that is permanently lost, run `holm node remove NAME --confirm-node-off`. Then restore \
-         its VMs before you start them, with `holm backup restore --all` or, from files, `holm vm restore`. If a VM has no \
-         backup, `holm vm accept-loss VM` lets it start on another node with a new disk. `holm check` lists the remaining steps.",
+         its VMs with `holm backup restore --all` or, from files, `holm vm restore`. If a VM has no backup, `holm vm accept-loss VM` \
+         lets it start with a new disk. `holm check` lists the remaining steps.",
         place.1,
         command.on("NAME")
     );

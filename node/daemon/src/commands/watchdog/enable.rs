@@ -96,7 +96,7 @@ fn parse(status: StatusCode, body: &[u8]) -> Result<ClusterPolicy> {
     Ok(serde_json::from_slice(body)?)
 }
 
-fn send(socket: &Path, request: Builder, body: Vec<u8>) -> Result<(StatusCode, Bytes)> {
+pub fn send(socket: &Path, request: Builder, body: Vec<u8>) -> Result<(StatusCode, Bytes)> {
     let request = request.header(HOST, "localhost").body(Full::new(Bytes::from(body)))?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let response =

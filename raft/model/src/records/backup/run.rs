@@ -35,6 +35,7 @@ pub struct Turn {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "a run is stored in a box")]
 pub enum Task {
     Save(Save),
     /// Reads `read_bytes` of data, and also the pack `suspect`.
