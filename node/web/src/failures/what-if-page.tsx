@@ -98,10 +98,7 @@ function Prediction({ prediction }: { prediction: WhatIf }): VNode {
       <FateTotals fates={fates} />
       <FateDiagram sources={sources} fates={fates} />
       {drain.length > 0 && (
-        <Callout
-          tone="info"
-          text="This drain moves only the failover VMs. A drain can also migrate the pinned VMs."
-        >
+        <Callout tone="info" text="This drain moves only the failover VMs. A drain can also migrate the pinned VMs.">
           {may('POST /v1/nodes/{node}/drain') && (
             <p class="row">
               {drain.map((node) => (
