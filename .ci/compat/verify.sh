@@ -44,7 +44,8 @@ if [ "$1" = stored ]; then
     holm rollout status
     timeout 60 sh -c 'until holm --in-cell berlin network show branch; do sleep 1; done'
     holm cell node list berlin -o json | jq -e 'map(.name) == ["n4"]'
-    holm rollout plan --update --retry-kernel --max-pause 1s --allow-restart
+    # The cell allows no updates, so the plan exits with 1.
+    (! holm rollout plan --update --retry-kernel --max-pause 1s --allow-restart 2>&1) | grep -F 'does not allow updates'
     holm rollout undo
     holm rollout wait --problem-timeout 5m
     holm --in-cell berlin network list -o json | jq -e 'all(.name != "branch")'

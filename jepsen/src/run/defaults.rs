@@ -91,11 +91,10 @@ fn set_ballast(dir: &Path, is_nearly_full: bool) -> Result<()> {
     let space = statvfs(dir)?;
     let [total, free] =
         [space.blocks(), space.blocks_available()].map(|blocks| blocks * space.fragment_size());
-    match (free + file.metadata()?.len()).checked_sub(total / RESERVED_SHARE + MARGIN_BYTES) {
-        Some(bytes) if bytes > file.metadata()?.len() => {
-            fallocate(&file, FallocateFlags::empty(), 0, bytes.try_into()?)?
-        }
-        bytes => file.set_len(bytes.unwrap_or(0))?,
+    let (length, wanted) = (file.metadata()?.len(), total / RESERVED_SHARE + MARGIN_BYTES);
+    match free.checked_sub(wanted) {
+        Some(more @ 1..) => fallocate(&file, FallocateFlags::empty(), length.try_into()?, more.try_into()?)?,
+        _ => file.set_len(length.saturating_sub(wanted - free))?,
     }
     Ok(())
 }

@@ -7,7 +7,7 @@ use holm_api::replication::COPIES;
 use holm_api::{Availability, CreateVm, KeepCopy};
 use holm_model::access::AccessRole;
 use holm_model::mirror::Mirror;
-use holm_model::replication::{Transport, transport, waiting_reason};
+use holm_model::replication::{Transport, member_without_saved_blocks, transport, waiting_reason};
 use holm_model::reply::Kind;
 use holm_model::vm::{DiskLoss, Vm};
 use holm_model::{Command, NodeId, State, command};
@@ -82,7 +82,16 @@ pub async fn verify(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     intent.require(AccessRole::Operator)?;
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
-        Ok(Command::VerifyCopies(command::VerifyCopies { vm: intent.project.find_vm(state, name)?.id }))
+        let vm = intent.project.find_vm(state, name)?;
+        if let Some(node) = vm.mirror.as_deref().and_then(|mirror| member_without_saved_blocks(state, mirror))
+        {
+            let detail = format!(
+                "node `{}` runs a release that would overwrite differing blocks without keeping them",
+                node.name
+            );
+            return Err(Failure::new(holm_api::Code::WrongState, detail).hint("upgrade that node first"));
+        }
+        Ok(Command::VerifyCopies(command::VerifyCopies { vm: vm.id }))
     })
     .await
 }

@@ -203,6 +203,11 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
             "smbios" | "limits" if live.is_on => {
                 (Action::Update, Effect::Live, Some("it applies from the VM's next start".to_owned()))
             }
+            "networks" if inserts_network(new, old) => (
+                Action::Update,
+                Effect::Live,
+                Some("a new interface comes after the present ones".to_owned()),
+            ),
             _ if live.is_on && needs_restart(setting, new, old) => (Action::Update, Effect::Restart, None),
             _ => (Action::Update, Effect::Live, None),
         },
@@ -228,6 +233,12 @@ pub fn classify(setting: &str, role: Role, wanted: &Record, live: &Live) -> (Act
         }
         _ => (Action::Update, Effect::Live, None),
     }
+}
+
+/// Whether the file lists a new network before one that the VM has.
+fn inserts_network(new: &SiteVm, old: &SiteVm) -> bool {
+    let is_present = |name: &String| old.request.networks.iter().flatten().any(|it| it.network == *name);
+    !new.request.networks.iter().flatten().map(|it| !is_present(&it.network)).is_sorted()
 }
 
 /// Only the VM's node has the exact headroom of a guest. These are its bounds for a guest that started at the present size.

@@ -8,7 +8,7 @@ use holm_model::site::Owned;
 use holm_model::vm::OnNoHost;
 
 use crate::differences::{Differences, shown};
-use crate::ownership::digest;
+use crate::ownership::{CHANGING, digest};
 use crate::{Config, ConfigKind, Live, Record, SiteImage, SiteVm};
 
 const NEW_VM: &str = "Restore the earlier value, or delete the VM so that the file creates it again";
@@ -23,8 +23,11 @@ struct Initial {
     remedy: String,
 }
 
-/// Adds the refusals and the digests to `found`. Returns warnings about the values that the file states for the first time.
+/// Adds the refusals and the digests to `found`. Without an earlier digest, a change cannot be recognised, so the
+/// returned warnings name each value that the record may not have.
 pub fn compare(wanted: &Record, live: &Live, before: Option<&Owned>, found: &mut Differences) -> Vec<String> {
+    let is_new =
+        before.is_some_and(|it| it.id.is_none() || it.settings.values().all(|left| *left == CHANGING));
     let before = before.filter(|it| it.id.as_ref() == Some(&live.id));
     let mut warnings = Vec::new();
     for Initial { name, wanted: to, present, remedy } in of(wanted, live) {
@@ -45,10 +48,13 @@ pub fn compare(wanted: &Record, live: &Live, before: Option<&Owned>, found: &mut
                 });
                 continue;
             }
-            None if !is_met && !to.is_empty() && present.is_some() => warnings.push(format!(
-                "{} keeps its present `{name}`, because that key applies only to a new record",
-                label(&wanted.key())
-            )),
+            None if !is_met && !is_new && (before.is_some() || !to.is_empty() && present.is_some()) => {
+                warnings.push(format!(
+                    "{}: `{name}` applies only to a new record, and {}",
+                    label(&wanted.key()),
+                    if present.is_some() { "the present one has another value" } else { "is not compared" }
+                ))
+            }
             _ => {}
         }
         found.owned.insert(key, digest(&to));
@@ -131,7 +137,7 @@ fn of_repository(new: &Config, old: &Config) -> Vec<Initial> {
     vec![setting("existing"), setting("earlier_versions")]
 }
 
-/// The order of a list. Steps add and remove its items, so it differs only if the items are the same.
+/// The order of a list. Steps add and remove its items, so it is compared only if the items are the same.
 fn order(name: &'static str, new: Vec<String>, old: Vec<String>, remedy: String) -> Initial {
     let present = if sorted(&new) == sorted(&old) { &old } else { &new };
     Initial { name, wanted: new.join(", "), present: Some(present.join(", ")), remedy }

@@ -184,7 +184,7 @@ fn operation_takes_over_the_start_of_a_retry() {
 #[test]
 fn alert_of_failed_starts_ends_when_the_vm_runs() {
     let mut cluster = Cluster::of(&[MEDIUM]);
-    let vm = running(&mut cluster, RestartPolicy::OnFailure);
+    let vm = running(&mut cluster, RestartPolicy::Always);
     for pause_s in [1, 2, 4, 8, 16, 180] {
         cluster.tell(vm, ObservedState::StartFailed { reason: "read-only".into() });
         assert!(starts_after(&mut cluster, vm, pause_s));

@@ -49,9 +49,10 @@ fn keep(copy: &CopyFiles, disk: DiskId, found: &Differences, bytes: u64) -> Resu
     files::create_dir(&dir, 0o700)?;
     copy_files::remove_file(&path("blocks"))?;
     let mut source = File::open(copy.data(disk))?;
-    let needed_bytes = bytes.min(files::allocated_bytes(&source)?);
-    if host::disk_space(&dir)?.free_bytes < needed_bytes + copy_files::USABLE_BYTES {
-        return Err(Error::NoSpaceForDifferences { disk, mib: needed_bytes.div_ceil(1 << 20) });
+    let needed_bytes = bytes.min(files::allocated_bytes(&source)?) + copy_files::USABLE_BYTES;
+    let lacking_bytes = needed_bytes.saturating_sub(host::disk_space(&dir)?.free_bytes);
+    if lacking_bytes > 0 {
+        return Err(Error::NoSpaceForDifferences { disk, mib: lacking_bytes.div_ceil(1 << 20) });
     }
     let mut target = files::nameless(&dir)?;
     for range in &found.ranges {

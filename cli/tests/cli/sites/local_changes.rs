@@ -62,7 +62,7 @@ fn approval_does_not_reach_a_vm_that_got_its_name_later() {
     assert!(row.contains("VM till would lose its disk") && !row.contains("VM scale"), "{row}");
     north.good("vm start till");
     roll_out(&top, "--waves 100% --allow-rebuild");
-    assert_eq!(south.list("trash list").len(), 2);
+    assert_eq!(south.list("trash list").len(), 3);
 }
 
 #[test]

@@ -16,6 +16,12 @@ pub(super) fn roll_out(top: &Cluster, options: &str) {
     top.good("rollout wait");
 }
 
+/// As [`roll_out`], while the cell `south` is away.
+fn roll_out_without_south(top: &Cluster, options: &str) {
+    top.good(&format!("rollout start -f @/site.yaml {options}"));
+    top.bad("rollout wait", &["not done in cell south"]);
+}
+
 fn until_state(top: &Cluster, cell: &str, state: &str) -> Value {
     until_some(&format!("{cell} is {state}"), || {
         Some(top.json(&format!("cell show {cell}"))["sites"][0].clone()).filter(|it| it["state"] == state)
@@ -161,7 +167,8 @@ vms: [{name: db, image: v1, memory: 64M, disk: 1G}]
     until_state(&top, "north", "failed");
     let status = top.json("rollout status").to_string();
     assert!(status.contains("the disk of VM db may be newer than its record"), "{status}");
-    let plan = top.json("rollout plan -f @/site.yaml --allow-rebuild").to_string();
+    let plan =
+        String::from_utf8(top.run("rollout plan -f @/site.yaml --allow-rebuild -o json").stdout).unwrap();
     assert!(plan.contains("has not reported since") && !plan.contains("after the approval"), "{plan}");
 }
 
@@ -184,12 +191,12 @@ fn cell_keeps_its_variables_and_the_approvals_that_it_has_missed() {
         top.json("rollout plan -f @/renamed.yaml")["warnings"][0],
         "these stored variables of cells north, south have no effect, because the file does not use them: store"
     );
-    roll_out(&top, "--set image=v2 --allow-rebuild");
-    roll_out(&top, "--set image=v2 --reset");
+    roll_out_without_south(&top, "--set image=v2 --allow-rebuild");
+    roll_out_without_south(&top, "--set image=v2 --reset");
     assert_eq!(north.vm("till-north")["description"], "none");
     top.good("rollout undo");
-    top.good("rollout wait");
-    roll_out(&top, "--set image=v2");
+    top.bad("rollout wait", &["not done in cell south"]);
+    roll_out_without_south(&top, "--set image=v2");
 
     south.good("dev up");
     until_stage(&top, "south", "succeeded");
@@ -204,8 +211,8 @@ fn undo_keeps_the_vm_of_a_missed_rollout_and_the_top_shows_local_edits() {
     stop(&south);
     until_link(&top, "south", false);
     top.put("site.yaml", TILL);
-    roll_out(&top, "--waves 100%");
-    roll_out(&top, "--waves 100% --set store=Harbour");
+    roll_out_without_south(&top, "--waves 100%");
+    roll_out_without_south(&top, "--waves 100% --set store=Harbour");
     south.good("dev up");
     until_state(&top, "south", "current");
     let id = south.vm("till-south")["id"].clone();

@@ -72,8 +72,8 @@ impl Workload {
             }
         };
         for line in lines {
-            // The guests also write between the commands, so that a restore has newer data to keep.
-            if line.contains(" restore ") && !step.commands.is_empty() {
+            // A restore must have newer data to keep.
+            if matches!(step.kind, Kind::RestoreSnapshot | Kind::RestoreBackup) && step.commands.len() == 1 {
                 self.write(&vms, &mut step).await?;
             }
             let error = self.cli.run(&Vec::from_iter(line.split(' '))).await.err();
@@ -156,18 +156,31 @@ impl Workload {
                 vec![format!("trash restore {} --name {new}", item.id)]
             }
             Kind::UndoReplacement => {
-                vec![format!("vm rebuild {vm}"), format!("trash restore {vm} --replace-disk")]
+                let items: Vec<TrashItem> = self.list("trash").await?;
+                match items.iter().find(|it| it.vm == Some(chosen.id) && it.node == node) {
+                    Some(item) => vec![format!("trash restore {} --replace-disk", item.id)],
+                    None => vec![format!("vm rebuild {vm}"), format!("trash restore {vm} --replace-disk")],
+                }
             }
             Kind::RestoreBackup => {
                 let place = self.backups.display();
                 vec![
                     format!("vm backup {vm} --to {place}"),
+                    format!("vm stop {vm}"),
                     format!("vm restore {place}/{vm} --replace-disk"),
+                    format!("vm start {vm}"),
                 ]
             }
             Kind::Migrate => vec![format!("vm migrate {vm}")],
             Kind::Maintenance => {
-                ["on --migrate", "off"].map(|it| format!("node maintenance {node} {it}")).into()
+                let on = if self.rng.random_bool(0.25) { "on --migrate" } else { "on --pinned stop" };
+                let back =
+                    vms.iter().filter(|it| it.node == chosen.node).map(|it| format!("vm start {}", it.name));
+                [on, "off"]
+                    .map(|it| format!("node maintenance {node} {it}"))
+                    .into_iter()
+                    .chain(back)
+                    .collect()
             }
             Kind::Rebalance => vec!["cluster rebalance --apply".to_owned()],
         }))

@@ -139,7 +139,11 @@ impl Cx<'_> {
     pub(super) fn restart_by_policy(&mut self, vm: &mut Vm, status: VmStatus, reason: &Message) -> Restart {
         let wanted = match vm.spec.policies.restart_policy {
             RestartPolicy::Always => true,
-            RestartPolicy::OnFailure => status == VmStatus::Error,
+            // The retries of a failed start wait for a missing disk, and allow repairs in between.
+            RestartPolicy::OnFailure => {
+                status == VmStatus::Error
+                    && !(self.supports(Feature::FailedStarts) && vm.recovery.failed_starts > 0)
+            }
             RestartPolicy::Never => false,
         };
         if !wanted {

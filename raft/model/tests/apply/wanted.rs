@@ -383,12 +383,12 @@ fn undo_that_waits_for_its_window_can_be_made_urgent() {
 }
 
 #[test]
-fn rollout_and_its_undo_succeed_despite_an_absent_cell() {
+fn rollout_and_its_undo_are_incomplete_while_a_cell_is_absent() {
     let mut state = top();
     state.cluster.as_mut().unwrap().version = version::CLUSTER_VERSION;
     set_link(&mut state, 2, false);
     roll_out(&mut state, &[1, 2]);
-    assert_eq!(workflows::of_rollout(&state, 1, false), Some(workflow::Ending::Succeeded));
+    assert_eq!(workflows::of_rollout(&state, 1, false), Some(workflow::Ending::Incomplete));
     set_link(&mut state, 1, false);
     steer(&mut state, 1, UNDO).unwrap();
     steer(&mut state, 1, RolloutChange::Advance).unwrap();
@@ -396,6 +396,9 @@ fn rollout_and_its_undo_succeed_despite_an_absent_cell() {
     set_link(&mut state, 1, true);
     assert_eq!(workflows::of_rollout(&state, 1, true), None);
     end(&mut state, 1, 1, Stage::Succeeded);
+    assert_eq!(workflows::of_rollout(&state, 1, true), Some(workflow::Ending::Incomplete));
+    set_link(&mut state, 2, true);
+    end(&mut state, 1, 2, Stage::Succeeded);
     assert_eq!(workflows::of_rollout(&state, 1, true), Some(workflow::Ending::Succeeded));
 }
 

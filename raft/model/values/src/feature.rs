@@ -149,7 +149,8 @@ features! {
     KeptTrash = 11, // An item of the trash keeps its time and its snapshots.
     DetachedBackups = 11, // A schedule saves detached volumes.
     RiskExtent = 11, // An accepted risk lapses when more data would be lost.
-    RivalRecoveries = 11, // The state records a second recovery of the same generation.
+    RivalRecoveries = 11, // A node detects a second recovery of the same generation.
+    HostDefaults = 11, // A top without VMs no longer simulates, which an earlier release would report as a fault.
+    FailedStarts = 11, // The restart policy `on-failure` leaves a failed start to the retries.
     CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
-    HostDefaults = 11, // A node reports that it simulates VMs, and new disks need the LVM filter.
 }

@@ -21,7 +21,9 @@ pub fn due(state: &State, mirrors: &[(&Vm, &Mirror)], facts: &Facts) -> Vec<Comm
     let mut commands = Vec::new();
     for (vm, mirror) in due {
         let nodes = || mirror.members().map(|member| member.node);
-        if nodes().all(|node| !busy.contains(&node) && is_in_service(state, node)) {
+        if nodes().all(|node| !busy.contains(&node) && is_in_service(state, node))
+            && replication::member_without_saved_blocks(state, mirror).is_none()
+        {
             busy.extend(nodes());
             commands.push(Command::VerifyCopies(VerifyCopies { vm: vm.id }));
         }
