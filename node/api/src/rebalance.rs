@@ -27,7 +27,8 @@ pub struct Rebalance {
     pub staying: Vec<UnmovableVms>,
     /// Whether the request started the moves.
     pub applied: bool,
-    /// Moves that were no longer possible when they were due to start.
+    /// Moves that were no longer possible when they were due to start. Without `migrate`, also those that would gain
+    /// `min_gain`, but whose VM cannot migrate.
     pub refused: Vec<RefusedMove>,
     /// Whether the cluster accepts `whole_plan` for this plan.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -65,7 +66,7 @@ pub struct UnmovableVms {
     pub vms: Vec<String>,
 }
 
-/// A move that was no longer possible when it was due to start.
+/// A move that is not possible.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RefusedMove {
     pub vm: String,

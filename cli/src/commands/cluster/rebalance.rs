@@ -75,6 +75,7 @@ async fn migrate(cx: &Context, typed: &rebalance::Rebalance, whole_plan: bool) -
     } else {
         make_moves(cx, typed, &mut moves).await
     };
+    let outcome = outcome.and_then(|last| check_none_refused(&last).map(|()| last));
     let made = moves.iter().map(|moved| format!("\n  {}: from {} to {}", moved.vm, moved.from, moved.to));
     let made: String = made.collect();
     if outcome.is_err() && !moves.is_empty() {

@@ -121,7 +121,7 @@ async fn begun(accepted: Accepted, bounds: Bounds, scope: Scope) -> Result<Start
         // Some of these moves may still be under way too; the balance counts their VMs on the new node.
         let these: BTreeSet<VmId> = begun.iter().map(|moved| moved.vm).collect();
         let under_way = moving(state).filter(|vm| !these.contains(vm)).count() as u64;
-        let (moves, refused) = (moves.collect(), refused.collect());
+        let (moves, refused) = (moves.collect(), refused.chain(now.refused.clone()).collect());
         let operation = workflow.map(|it| it.id.0);
         Rebalance { moves, planned: of.into(), under_way, applied: true, refused, operation, ..now }
     });
@@ -235,6 +235,9 @@ fn shown(state: &Model, plan: &Plan) -> Rebalance {
             of.vms.push(vm_name(state, fixed.vm));
         }
     }
+    let blocked = plan.fixed.iter().filter(|fixed| fixed.is_blocked);
+    let refused =
+        blocked.map(|fixed| RefusedMove { vm: vm_name(state, fixed.vm), detail: fixed.why.clone() });
     Rebalance {
         imbalance: percent(plan.before),
         imbalance_after: percent(plan.after),
@@ -243,7 +246,7 @@ fn shown(state: &Model, plan: &Plan) -> Rebalance {
         under_way: moving(state).count() as u64,
         staying: staying.into_values().collect(),
         applied: false,
-        refused: Vec::new(),
+        refused: refused.collect(),
         supports_whole_plan: state.supports(Feature::Workflows),
         operation: None,
         revision: state.revision.0,

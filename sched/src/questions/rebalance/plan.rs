@@ -71,6 +71,8 @@ pub struct UnmovableVm {
     pub name: String,
     pub node: NodeId,
     pub why: String,
+    /// Whether the plan would move the VM if it could migrate.
+    pub is_blocked: bool,
 }
 
 /// The plan for `state`. VMs that are migrating count on their destinations.
@@ -118,6 +120,15 @@ pub fn rebalance(state: &State, policy: &Policy, bounds: Bounds, scope: Scope) -
     }
     let refused = |vm| unmovable(vm, &picture.refusal(vm, worthwhile)?);
     plan.fixed.extend(staying.into_iter().filter_map(refused));
+    for fixed in plan.fixed.iter_mut().filter(|_| scope == Scope::Failover) {
+        let vm = &state.vms[&fixed.vm];
+        // A VM that passes the check is listed only if it has no live move.
+        let is_included =
+            check_movable(state, vm, scope).err().is_none_or(|why| why == codes::move_cannot_migrate());
+        fixed.is_blocked = is_included
+            && !can_migrate_cold(state, vm, scope)
+            && picture.best(&[vm], min_gain, true).is_some();
+    }
     plan.after = picture.imbalance();
     plan
 }
@@ -138,7 +149,8 @@ fn can_migrate_cold(state: &State, vm: &Vm, scope: Scope) -> bool {
 }
 
 fn unmovable(vm: &Vm, why: &Message) -> Option<UnmovableVm> {
-    Some(UnmovableVm { vm: vm.id, name: vm.name.clone(), node: vm.claim.as_ref()?.node, why: why.worded() })
+    let node = vm.claim.as_ref()?.node;
+    Some(UnmovableVm { vm: vm.id, name: vm.name.clone(), node, why: why.worded(), is_blocked: false })
 }
 
 /// The plan groups VMs by their reason, so a reason does not name the VM.
