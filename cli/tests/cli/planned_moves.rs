@@ -93,8 +93,7 @@ fn vms_that_cannot_migrate_keep_running_and_fail_the_drain() {
     let member = format!("{FAILOVER} --group pair");
     create(&site, &[("left", &member), ("right", &member)]);
     fails(&site, "node drain n1 --dry-run", "2 VMs would block the drain");
-    site.good("node drain n1 --no-wait");
-    until_prints(&site, "node drain n1 --dry-run", "holm vm stop left");
+    fails(&site, "node drain n1 --pinned stop", "holm vm stop left");
     assert_eq!(["left", "right"].map(|vm| place(&site, vm)), ["stayed ACTIVE 1"; 2]);
 }
 
@@ -132,6 +131,18 @@ fn rebalance_migrates_vms_with_their_disks() {
 }
 
 #[test]
+fn rebalance_fails_if_a_vm_cannot_migrate() {
+    let Some(site) = Cluster::down() else { return };
+    start(&site);
+    create(&site, &[("web", FAILOVER), ("db", ""), ("mail", "")]);
+    // A rebalance does not stop a VM that has snapshots.
+    site.good("snapshot create web before");
+    prevent_live_migration(&site, "web");
+    fails(&site, "cluster rebalance --min-gain 0.01 --apply", "web: the VM cannot migrate now");
+    assert_eq!(place(&site, "web"), "stayed ACTIVE 1");
+}
+
+#[test]
 fn drain_keeps_disks_before_the_cluster_version_is_raised() {
     let Some(earlier) = folder_of("0.7.0", "a drain during an upgrade") else { return };
     let Some(mut site) = Cluster::down() else { return };
@@ -150,5 +161,8 @@ fn drain_keeps_disks_before_the_cluster_version_is_raised() {
     until_prints(&site, "node drain n1 --dry-run", "you could switch node `n1` off");
     site.good("node maintenance n1 on");
     assert!(place(&site, "web").starts_with("moved ACTIVE"));
+    let empty = if site.json("vm show web")["node"] == "n2" { "n3" } else { "n2" };
+    fails(&site, &format!("node drain {empty}"), "the voter `n1` is in maintenance");
+    assert!(site.list("operation list --kind drain").iter().any(|it| it["result"]["code"] == "must_stay_on"));
     assert_eq!(site.json("cluster status")["version"], 10);
 }

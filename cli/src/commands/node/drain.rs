@@ -80,7 +80,7 @@ pub async fn drain(cx: &Context, typed: &Drain) -> Result<(), Error> {
 
 /// The next step after a command that has not waited for its drain.
 pub fn check_first(node: &str) -> String {
-    format!("Leave the node on until `holm node drain {node}` succeeds")
+    format!("Leave the node on until `holm node show {node}` reports that you can switch it off")
 }
 
 pub fn pinned(typed: Pinned) -> DrainPinned {

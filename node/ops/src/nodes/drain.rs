@@ -161,8 +161,7 @@ fn check_leaders_keep_disks(state: &Model, node: &node::Node) -> Result<()> {
         earlier.name,
         vm_name(state, vm.id)
     );
-    let hint = format!("upgrade all nodes first, or run `holm node drain {} --migrate`", node.name);
-    Err(Failure::new(Code::WrongState, detail).hint(hint))
+    Err(Failure::new(Code::WrongState, detail).hint("upgrade all nodes first, or add --migrate"))
 }
 
 /// The options for migrations, if the drain migrates all VMs.

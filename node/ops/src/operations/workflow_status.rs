@@ -3,9 +3,10 @@
 use holm_api::OperationState;
 use holm_api::operation::WaitStatus;
 use holm_model::cell_vm::MovePhase;
+use holm_model::version::Feature;
 use holm_model::workflow::{Ending, MoveStage, MovedVm, Task};
 use holm_model::workflows::site_of;
-use holm_model::{NodeId, Revision, State, VmId, codes};
+use holm_model::{NodeId, Revision, State, VmId, codes, switch_off};
 use holm_wording::Worded;
 
 use super::render::result_message;
@@ -22,6 +23,8 @@ pub fn status(
         return progress(state, task, began, vms)
             .unwrap_or_else(|| WaitStatus::running("unknown", "not reported yet"));
     };
+    let corrected = obstacle_after_drain(state, task, began).filter(|_| *end == Ending::Succeeded);
+    let end = corrected.as_ref().unwrap_or(end);
     let (done, remedy) = outcomes(state, task, vms);
     let (code, cause) = match end {
         Ending::Succeeded => return WaitStatus::succeeded(done),
@@ -67,6 +70,17 @@ pub fn status(
         Ending::Recovered => ("recovered", "The cluster was recovered, and the result was lost".to_owned()),
     };
     WaitStatus::failed(code, format!("{cause}. {remedy}"))
+}
+
+/// Before version 11, apply records a success even if the node must stay on. The present advice replaces it while that drain lasts.
+fn obstacle_after_drain(state: &State, task: Task, began: Revision) -> Option<Ending> {
+    let Task::Drain(id) = task else { return None };
+    let node =
+        state.nodes.get(&id).filter(|node| node.drain.is_some() && !state.supports(Feature::KeptDisks))?;
+    if state.workflows.all().any(|later| later.task == task && later.began > began) {
+        return None;
+    }
+    switch_off::advice(state, node).obstacles.into_iter().next().map(Ending::Failed)
 }
 
 fn counted(count: usize) -> String {
