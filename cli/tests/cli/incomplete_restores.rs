@@ -4,7 +4,8 @@ use std::fs;
 use std::os::unix::fs::FileExt;
 
 use holm_testing::released::{PREVIOUS, folder_of};
-use nix::sys::signal::{Signal, kill};
+use holm_testing::send_signal;
+use nix::sys::signal::Signal;
 use serde_json::json;
 
 use crate::cluster::Cluster;
@@ -22,9 +23,11 @@ fn before_upgrade(nodes: u8) -> Option<Cluster> {
     let up = format!("dev up --nodes {nodes} --hypervisor simulated");
     let own = std::mem::replace(&mut site.dev.holm, folder.join("holm"));
     site.good(&up);
-    site.good("dev down");
     site.dev.holm = own;
-    site.good(&up);
+    for node in 0..usize::from(nodes) {
+        send_signal(site.dev.pid(node), Signal::SIGKILL);
+        site.good("dev up");
+    }
     Some(with_repository(site))
 }
 
@@ -69,6 +72,13 @@ fn assert_holds(site: &Cluster, line: &str, vm: &str, cause: &str) {
     site.bad(&format!("vm start {vm}"), &[cause]);
 }
 
+fn lose_n3(site: &Cluster) {
+    send_signal(site.dev.pid(2), Signal::SIGKILL);
+    until("the node is down", || {
+        String::from_utf8_lossy(&site.run("node show n3 -o json").stdout).contains("\"up\": false")
+    });
+}
+
 fn assert_lost_vms_await_their_restore(site: &Cluster) {
     for vm in ["evacuated", "removed", "scratch", "cache --disk-loss recreate"] {
         create(site, &format!("{vm} --node n3"));
@@ -76,10 +86,7 @@ fn assert_lost_vms_await_their_restore(site: &Cluster) {
     write(site, "evacuated", b"sale");
     write(site, "removed", b"bill");
     site.good("backup create evacuated removed");
-    kill(site.dev.pid(2), Signal::SIGKILL).unwrap();
-    until("the node is down", || {
-        String::from_utf8_lossy(&site.run("node show n3 -o json").stdout).contains("\"up\": false")
-    });
+    lose_n3(site);
 
     site.good("vm evacuate evacuated cache --confirm-node-off");
     assert_eq!(site.json("vm show evacuated")["status"], "SHUTOFF");
@@ -100,9 +107,24 @@ fn lost_vm_stays_off_until_it_is_restored_or_given_up() {
 }
 
 #[test]
+fn end_of_a_shutdown_starts_no_lost_vm() {
+    let starts: [fn(u8) -> Option<Cluster>; 2] = [site, before_upgrade];
+    for site in starts.into_iter().filter_map(|start| start(3)) {
+        create(&site, "evacuated --node n3");
+        create(&site, "removed --node n3");
+        site.good("cluster shutdown");
+        lose_n3(&site);
+        run(&site, &["vm evacuate evacuated --confirm-node-off", "node remove n3 --confirm-node-off"]);
+        site.run("cluster shutdown --cancel");
+        until("the shutdown has ended", || site.json("cluster shutdown --status")["phase"] == "ended");
+        let vms = site.list("vm list");
+        assert!(vms.iter().all(|vm| vm["power"] == "off" && vm["node"].is_null()), "{vms:?}");
+    }
+}
+
+#[test]
 fn serving_node_keeps_vms_off_before_the_upgrade() {
     let Some(site) = before_upgrade(3) else { return };
-    let version = site.json("cluster status")["version"].clone();
     site.good("network create front --subnet 10.71.0.0/24");
     create(&site, "till --network front --no-seed --node n1");
     site.good("backup create till");
@@ -113,10 +135,11 @@ fn serving_node_keeps_vms_off_before_the_upgrade() {
     for line in ["trash restore till", "backup restore till"] {
         site.bad(line, &["would lack", "--off"]);
     }
-    assert_lost_vms_await_their_restore(&site);
     site.good("backup restore till --off");
     assert_eq!(site.json("vm show till")["ports"], json!([]));
-    assert_eq!(site.json("cluster status")["version"], version);
+    site.good("vm start till");
+    assert_lost_vms_await_their_restore(&site);
+    assert_eq!(site.json("cluster status")["version"], 10);
 }
 
 #[test]
@@ -183,7 +206,9 @@ fn copy_without_a_seed_stays_off_while_its_original_exists() {
     let cause = "stays off while VM till exists";
     assert_holds(&site, "vm clone till clone", "clone", cause);
     assert_holds(&site, "backup restore till --name restored", "restored", cause);
-    assert_holds(&site, "trash restore till --name earlier", "earlier", cause);
+    // The rebuild had stopped the VM, so this restore has no start that could fail.
+    site.good("trash restore till --name earlier");
+    site.bad("vm start earlier", &[cause]);
     run(&site, &["vm clone till spare --off", "vm set earlier --no-network", "vm start earlier"]);
 
     run(&site, &["vm delete till", "vm start clone"]);

@@ -67,8 +67,8 @@ async fn stop_reports_at_once_that_the_node_is_down() {
     assert_eq!(
         stderr(&output),
         "error: VM `web` is on node n1, which is down. The request is queued until n1 returns\n  hint: if \
-         the machine is off, run `holm vm evacuate web --confirm-node-off` to start the VM on another node. \
-         The VM then loses its root disk\n"
+         the machine is off, run `holm vm evacuate web --confirm-node-off` to take the VM from that node. \
+         The VM then loses its root disk, so restore it with `holm backup restore --all`\n"
     );
 }
 

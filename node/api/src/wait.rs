@@ -193,8 +193,8 @@ pub fn vm_down(vm: &Vm) -> WaitStatus {
         return WaitStatus::running(step::NODE_DOWN, message).advise(Some(next_step.to_owned()));
     }
     node_down(&subject, vm.node.as_deref().unwrap_or("?")).advise(Some(format!(
-        "If the machine is off, run `holm vm evacuate {} --confirm-node-off` to start the VM on another node. The VM then \
-         loses its root disk",
+        "If the machine is off, run `holm vm evacuate {} --confirm-node-off` to take the VM from that node. The VM then \
+         loses its root disk, so restore it with `holm backup restore --all`",
         typed_name(vm)
     )))
 }

@@ -108,10 +108,11 @@ pub async fn remove(
         Some(node) => removal::prepare_node(app, intent, node).await,
         None => None,
     };
-    let outcome = perform(&app.raft, intent, Basis::of(Kind::Node, name), |state| {
+    let build = |state: &holm_model::State| -> Result<Command> {
         Ok(Command::RemoveNode(command::RemoveNode { node: find(state, name)?.id, confirm_node_off }))
-    })
-    .await;
+    };
+    Box::pin(crate::vms::unsafe_starts::stop_before_loss(app, intent, &build)).await?;
+    let outcome = perform(&app.raft, intent, Basis::of(Kind::Node, name), build).await;
     if outcome.is_ok()
         && let Some(loss) = loss
     {

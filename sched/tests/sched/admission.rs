@@ -5,7 +5,7 @@ use holm_model::command::{
 };
 use holm_model::flavor::Size;
 use holm_model::policy::NPlusOne;
-use holm_model::vm::{OnNoHost, StopMode, Vm, VmStatus};
+use holm_model::vm::{DiskLoss, OnNoHost, StopMode, Vm, VmStatus};
 use holm_model::{Actor, Command, NodeId, Outcome, Reason, Reply, Revision, Timestamp, VmId, invariant};
 use holm_sched::admission::{admitted_at, is_judged, objections};
 use holm_sched::controllers::Placement;
@@ -179,7 +179,8 @@ fn commands_that_take_room_on_another_node_are_judged() {
     // An evacuation.
     let mut cluster = just_enough();
     let flavor = cluster.flavor_with(TWO, &[]);
-    let request = cluster.request(flavor, |vm| vm.node = Some(NodeId(1)));
+    let request = cluster
+        .request(flavor, |vm| (vm.node, vm.policies.disk_loss) = (Some(NodeId(1)), DiskLoss::Recreate));
     let evacuated = request.id;
     assert_eq!(propose(&mut cluster, Command::CreateVm(request)), Ok(()));
     assert_eq!(cluster.placed_on(evacuated), Some(1));

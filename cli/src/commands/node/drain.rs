@@ -218,8 +218,8 @@ fn node_down(last: &DrainProgress) -> Error {
             left_in_words(last)
         ),
         hint: Some(format!(
-            "if the machine is off, run `holm vm evacuate --node {} --confirm-node-off` to start its pinned \
-             VMs on other nodes",
+            "if the machine is off, run `holm vm evacuate --node {} --confirm-node-off` to take its pinned \
+             VMs from it. Then restore them with `holm backup restore --all`",
             last.node
         )),
     }

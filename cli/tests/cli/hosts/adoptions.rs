@@ -226,6 +226,7 @@ fn removed_site_returns_before_a_rollout_and_names_its_losses() {
     let result = top.json(&format!("operation show {id}")).to_string();
     assert!(!result.contains("unused") && !result.contains("Volume loose"), "{result}");
     assert_eq!(top.json("--in-cell berlin volume show loose")["status"], "available");
+    top.good("--in-cell berlin vm accept-loss cache");
     top.good("--in-cell berlin vm start cache");
     top.good("rollout wait");
     top.good("--in-cell berlin flavor show tiny");

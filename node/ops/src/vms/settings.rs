@@ -6,10 +6,10 @@ use holm_api::{Code, EvacuateVm, PatchVm};
 use holm_model::access::AccessRole;
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
-use holm_model::{Command, command};
+use holm_model::{Command, Revision, State, VmId, command};
 use holm_node_base::app::Shared;
 
-use super::{change, metadata, readiness, screen_setting};
+use super::{change, metadata, readiness, screen_setting, unsafe_starts};
 use crate::admission::Admitted;
 use crate::{Failure, Intent, Result, replication, usb};
 
@@ -106,15 +106,15 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
 pub async fn evacuate(app: &Shared, intent: &Intent, name: &str, body: &EvacuateVm) -> Result<Admitted> {
     intent.require(AccessRole::Operator)?;
     let confirm_node_off = body.confirm_node_off;
-    let expected = match confirm_node_off {
-        true => Box::pin(super::unsafe_starts::stop_for_evacuation(app, intent, name)).await?,
-        false => intent.expected,
-    };
-    change(app, intent, name, &|vm| {
+    let evacuation = |vm: VmId, expected: Option<Revision>| {
         Command::EvacuateVm(command::EvacuateVm { vm, confirm_node_off, admitted: None, expected })
-    })
-    .await
-    .map(super::lost::with_warnings)
+    };
+    let build = |state: &State| -> Result<Command> {
+        Ok(evacuation(intent.project.find_vm(state, name)?.id, intent.expected))
+    };
+    // The revision of the stop keeps another request from starting the VM in between.
+    let expected = Box::pin(unsafe_starts::stop_before_loss(app, intent, &build)).await?.or(intent.expected);
+    change(app, intent, name, &|vm| evacuation(vm, expected)).await.map(super::lost::with_warnings)
 }
 
 /// Clears a task state that does not end.

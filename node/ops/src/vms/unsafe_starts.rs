@@ -3,17 +3,17 @@
 //! A cluster with a dead node cannot be upgraded, so this is the normal path for an evacuation during an upgrade.
 
 use holm_api::Code;
-use holm_model::command::{EvacuateVm, SetVmPower};
+use holm_model::command::SetVmPower;
 use holm_model::reply::Outcome;
 use holm_model::version::Feature;
-use holm_model::vm::{Hold, StopMode, WantPower};
+use holm_model::vm::{Hold, StopMode, Vm, WantPower};
 use holm_model::{Command, Reason, Revision, State, VmId, holds, lost_disks};
 use holm_node_base::app::App;
 use holm_sched::admission::admitted_at;
 use holm_wording::Worded;
 
 use crate::placement::dry_run::state_after;
-use crate::{Basis, Failure, Intent, READ_TIMEOUT, Result, perform};
+use crate::{Basis, Build, Failure, Intent, READ_TIMEOUT, Result, perform};
 
 /// Refuses a command that would start such a VM.
 pub fn refuse(state: &State, intent: &Intent, command: &Command) -> Result<()> {
@@ -59,26 +59,33 @@ pub fn refuse_hold(state: &State, project: &str, id: VmId, hold: &Hold, starts: 
     Err(Failure::new(Code::WrongState, detail).hint("add --off, and correct this before you start the VM"))
 }
 
-/// Stops the VM `name` if its evacuation would start it without its data. Returns the revision that the evacuation must expect.
-pub async fn stop_for_evacuation(app: &App, intent: &Intent, name: &str) -> Result<Option<Revision>> {
-    let expected = intent.expected;
+/// Stops the VMs that would start without their data after the evacuation or the removal that `build` makes. A stop also cancels
+/// the start at the end of a shutdown. Returns the revision of the last stop.
+pub async fn stop_before_loss(app: &App, intent: &Intent, build: &Build<'_>) -> Result<Option<Revision>> {
     if app.raft.state().state.supports(Feature::AwaitedLosses) {
-        return Ok(expected);
+        return Ok(None);
     }
     let published = app.raft.read(READ_TIMEOUT).await?;
     let state = &published.state;
-    let Ok(vm) = intent.project.find_vm(state, name).map(|vm| vm.id) else { return Ok(expected) };
-    let evacuation = Command::EvacuateVm(EvacuateVm { vm, confirm_node_off: true, admitted: None, expected });
-    let starts_blank = |(after, _): (State, Outcome)| {
-        after.vms.get(&vm).is_some_and(|vm| vm.should_run() && lost_disks::must_stay_off(&after, vm))
-    };
-    if intent.answered(state)?.is_some() || !rehearse(state, intent, evacuation).is_some_and(starts_blank) {
-        return Ok(expected);
+    if intent.answered(state)?.is_some() {
+        return Ok(None);
     }
-    let (want, stop) = (WantPower::Off, StopMode::Force);
-    let stop = Command::SetVmPower(SetVmPower { vm, want, reboot: false, stop, admitted: None, expected });
-    let stopped = perform(&app.raft, &intent.once_more("stop"), Basis::Local, |_| Ok(stop.clone())).await?;
-    Ok(Some(stopped.done.revision))
+    let rehearsed = build(state).ok().and_then(|command| rehearse(state, intent, command));
+    let Some((after, _)) = rehearsed else { return Ok(None) };
+    let starts_blank = |vm: &&Vm| {
+        let had_node = state.vms.get(&vm.id).is_some_and(|before| before.claim.is_some());
+        let starts = vm.waits() && vm.should_run() || after.starts_again(vm);
+        had_node && vm.claim.is_none() && starts && lost_disks::must_stay_off(&after, vm)
+    };
+    let vms: Vec<VmId> = after.vms.values().filter(starts_blank).map(|vm| vm.id).collect();
+    let mut last = None;
+    for vm in vms {
+        let (want, stop, own) = (WantPower::Off, StopMode::Force, intent.once_more(&format!("stop {vm}")));
+        let stop =
+            Command::SetVmPower(SetVmPower { vm, want, reboot: false, stop, admitted: None, expected: None });
+        last = Some(perform(&app.raft, &own, Basis::Local, |_| Ok(stop.clone())).await?.done.revision);
+    }
+    Ok(last)
 }
 
 /// None if apply refuses the command, which the real proposal then reports.

@@ -9,6 +9,7 @@ use crate::records::rolling_reboot::RebootResult;
 use crate::records::shutdown::{LIMIT_S_MAX, LIMIT_S_MIN, PROBLEMS_MAX, Shutdown, ShutdownPhase};
 use crate::records::vm::{StopMode, TaskState, Vm, VmStatus, WantPower};
 use crate::rules::actions::{VmAction, VmPhase};
+use crate::rules::lost_disks;
 use crate::rules::names::qualified_name;
 use crate::values::codes;
 use crate::values::id::{BootId, NodeId, Timestamp, VmId};
@@ -277,6 +278,11 @@ impl Cx<'_> {
     /// A missing disk or storage may still appear after the boot, and the node refuses to start the VM without it.
     fn check_start_after_shutdown(&self, vm: &Vm) -> Result<(), Reason> {
         self.check_has_restored_data(vm)?;
+        if let Some(loss) =
+            lost_disks::obstacle(self.state, vm).filter(|_| self.supports(Feature::AwaitedLosses))
+        {
+            return Err(wrong_state(loss));
+        }
         if self.state.awaited_restore(vm).is_some() { self.check_action(VmAction::Start, vm) } else { Ok(()) }
     }
 

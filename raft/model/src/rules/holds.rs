@@ -125,8 +125,13 @@ pub fn after_trash(state: &State, item: &TrashItem, vm: &Vm) -> Hold {
         if former.spec.scheduling.group != vm.spec.scheduling.group {
             missing.push(MissingPart::ServerGroup);
         }
+        // A VM that returns beside its replacement is like a copy of it.
+        let is_replacement = |user: &Vm| {
+            user.origin.as_ref().is_some_and(|origin| origin.predecessors.iter().any(|it| it.vm == former.id))
+        };
         let is_lacking = |id: &&VolumeId| {
             !vm.spec.volumes.contains(id)
+                && !state.users_of_volume(**id).any(is_replacement)
                 && item.disks.iter().all(|disk| disk.id != DiskId::from(**id))
                 && !state.volumes.get(*id).map_or(former.excluded_volumes.contains(id), |it| it.no_backup)
         };

@@ -3,7 +3,9 @@
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::operation::{End, Operation, OperationResult, OperationState, Work};
-use holm_model::vm::{Completion, LostData, Origin, Predecessor, RestoreRequest, Unattended};
+use holm_model::vm::{
+    Completion, Hold, LostData, MissingPart, Origin, Predecessor, RestoreRequest, Unattended,
+};
 use holm_model::*;
 
 use super::{check_snapshot, committed, entry, networks, steered, uuid, vm};
@@ -174,8 +176,6 @@ fn avoided_nodes_need_version_9_and_are_written_unchanged() {
 
 #[test]
 fn hold_needs_version_11_and_is_written_unchanged() {
-    use holm_model::vm::{Hold, MissingPart};
-
     let missing = vec![
         MissingPart::Network { name: "front".into(), is_filtered: true },
         MissingPart::Interface { mac: holm_model::port::Mac([2, 0, 0, 0, 0, 1]), is_filtered: false },
@@ -193,6 +193,20 @@ fn hold_needs_version_11_and_is_written_unchanged() {
     let entry = Entry { rules: 12, ..entry(command) };
     let committed = committed("entry-CreateVm-restore-hold.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
+}
+
+#[test]
+fn snapshot_with_holds_is_read_and_written_unchanged() {
+    let mut state = snapshot::decode(include_bytes!("../golden/snapshot-trash.mp")).unwrap();
+    let hold = Hold { missing: vec![MissingPart::ServerGroup], originals: vec![VmId(uuid(70))] };
+    let id = *state.vms.keys().next().unwrap();
+    state.vms.get_mut(&id).unwrap().recovery.hold = hold.clone();
+    let item = state.trash.values().find(|item| item.vm.is_some()).unwrap().id;
+    let described = state.trash.get_mut(&item).unwrap().vm.as_mut().unwrap();
+    (described.hold, described.excluded_volumes) = (hold, vec![VolumeId(uuid(73))]);
+    let bytes = snapshot::encode(&state);
+    assert_eq!(snapshot::decode(&bytes).unwrap(), state);
+    assert_eq!(committed("snapshot-holds.mp", &bytes), bytes);
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use holm_model::command::*;
 use holm_model::flavor::Size;
 use holm_model::node::NodeReport;
-use holm_model::vm::{Hardware, ObservedState, Obstacle, StopMode, TaskState, Vm, WantPower};
+use holm_model::vm::{DiskLoss, Hardware, ObservedState, Obstacle, StopMode, TaskState, Vm, WantPower};
 use holm_model::*;
 use holm_wording::Worded;
 use proptest::prelude::*;
@@ -220,6 +220,7 @@ fn vm_without_a_node_is_resized_at_once() {
 #[test]
 fn lost_node_ends_the_change_and_the_waiting_vm_can_only_shrink() {
     let mut cluster = Cluster::running();
+    cluster.0.vms.get_mut(&vm_id(1)).unwrap().spec.policies.disk_loss = DiskLoss::Recreate;
     cluster.resize(memory(512)).unwrap();
     cluster
         .send(Command::SetNodeUp(SetNodeUp { leadership: Revision(4), node: NodeId(1), up: false }))
