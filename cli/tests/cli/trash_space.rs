@@ -128,6 +128,7 @@ fn requests_are_refused_instead_of_taking_the_space_of_the_trash() {
         "backup create db",
         "vm rebuild db --image large",
         "vm migrate far --node n1",
+        "vm set far --any-node --copies 2",
         "backup restore db --replace-disk --stop",
         "backup restore db --name copy --node n1",
     ] {

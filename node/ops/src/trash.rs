@@ -1,6 +1,7 @@
 //! Finds, restores and deletes the items of the trash.
 
 pub mod quota;
+pub mod second_copy;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::Storage;
+use crate::disposal;
 use crate::durable::{self, FORMAT, Sync};
 
 #[derive(Serialize, Deserialize)]
@@ -21,10 +22,12 @@ impl Storage {
         Ok(durable::read_json::<Mark>(&self.identity_path())?.map(|mark| mark.id))
     }
 
-    /// Writes the mark durably.
+    /// Writes the mark durably, and creates the ballast for deletions if that fits.
     pub fn set_identity(&self, id: Uuid) -> io::Result<()> {
         std::fs::create_dir_all(&self.root)?;
-        durable::write_json(&self.identity_path(), &Mark { version: FORMAT, id }, Sync::Yes)
+        durable::write_json(&self.identity_path(), &Mark { version: FORMAT, id }, Sync::Yes)?;
+        let _ = disposal::keep_ballast(&self.root);
+        Ok(())
     }
 
     fn identity_path(&self) -> PathBuf {

@@ -14,6 +14,8 @@ use crate::usage::remote;
 use crate::{Failure, READ_TIMEOUT, Result, node_name, run_blocking};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const FREE_SPACE_HINT: &str = "to free space on that node, run `holm trash empty` (for every project, add \
+                                          --all-projects), delete snapshots or images, or enlarge its disk";
 
 pub async fn check_snapshot(app: &App, state: &State, snapshot: &Snapshot) -> Result<()> {
     let Some(vm) = state.vms.get(&snapshot.vm) else { return Ok(()) };
@@ -60,7 +62,7 @@ pub async fn own(app: &App, source: Option<TrashId>) -> Result<RestoreSpace> {
 }
 
 /// None for a node that is down, which the restore itself reports, and for one of an earlier release.
-pub(super) async fn space_of(
+pub(crate) async fn space_of(
     app: &App,
     state: &State,
     node: NodeId,
@@ -69,14 +71,24 @@ pub(super) async fn space_of(
     if node == app.raft.node_id() {
         return own(app, source).await.map(Some);
     }
+    let query = source.map(|id| format!("?trash={id}")).unwrap_or_default();
+    of_other_node(app, state, node, &query).await
+}
+
+pub(crate) async fn of_other_node(
+    app: &App,
+    state: &State,
+    node: NodeId,
+    query: &str,
+) -> Result<Option<RestoreSpace>> {
     let Some(node) = state.nodes.get(&node).filter(|node| node.up) else { return Ok(None) };
-    let path = format!("restore-space{}", source.map(|id| format!("?trash={id}")).unwrap_or_default());
+    let path = format!("restore-space{query}");
     match Box::pin(remote::read(app, node, &path, NODE_TIMEOUT)).await {
         Ok(space) => Ok(Some(space)),
         Err(missing) if matches!(missing.state, UsageState::Unsupported) => Ok(None),
         Err(missing) => {
-            let detail = format!("cannot check the space for the restore, because {}", missing.reason);
-            Err(Failure::new(Code::Unavailable, detail).hint("check that node, and repeat the restore"))
+            let detail = format!("cannot check the free space, because {}", missing.reason);
+            Err(Failure::new(Code::Unavailable, detail).hint("check that node, and repeat the request"))
         }
     }
 }
@@ -92,7 +104,5 @@ pub(super) fn require(state: &State, node: NodeId, space: RestoreSpace, needed_b
         text::bytes(needed_bytes),
         text::bytes(space.usable_bytes)
     );
-    Err(Failure::new(Code::StorageFull, detail)
-        .hint("to free space on that node, run `holm trash empty` (for every project, add --all-projects), delete snapshots or \
-         images, or enlarge its disk"))
+    Err(Failure::new(Code::StorageFull, detail).hint(FREE_SPACE_HINT))
 }

@@ -42,6 +42,13 @@ pub async fn update(app: &Shared, intent: &Intent, name: &str, body: &PatchVm) -
             usb::check_names(&current.state, &intent.project, field, names)?;
         }
     }
+    if body.copies == Some(COPIES) {
+        let current = intent.read(&app.raft).await?;
+        let vm = intent.project.find_vm(&current.state, name).ok();
+        if let Some(vm) = vm.filter(|vm| !vm.spec.policies.is_replicated) {
+            Box::pin(crate::trash::second_copy::check(app, &current.state, vm)).await?;
+        }
+    }
     let expected = intent.expected;
     let mut admitted = change(app, intent, name, &|vm| {
         Command::SetVmPolicies(command::SetVmPolicies {

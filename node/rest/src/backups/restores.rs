@@ -10,7 +10,7 @@ use holm_api::backups::RestoreBackup;
 use holm_api::restores::{CreateRestore, CreateRestoreQuery, RestorePlan};
 use holm_api::{Operation, header};
 use holm_macros::documented;
-use holm_model::TrashId;
+use holm_model::{TrashId, VmId};
 use holm_node_base::app::Shared;
 use holm_node_ops::backups::{catalog, volumes};
 use holm_node_ops::{Failure, Intent, READ_TIMEOUT, Result, check_is_own, restores};
@@ -92,6 +92,7 @@ async fn restore_in_place(
 #[derive(Deserialize)]
 struct SpaceQuery {
     trash: Option<TrashId>,
+    vm: Option<VmId>,
 }
 
 async fn own_space(
@@ -100,7 +101,10 @@ async fn own_space(
     Query(query): Query<SpaceQuery>,
 ) -> Result<Json<RestoreSpace>> {
     check_is_own(app.raft.node_id(), &node.0)?;
-    Ok(Json(restores::space::own(&app, query.trash).await?))
+    Ok(Json(match query.vm {
+        Some(vm) => holm_node_ops::trash::second_copy::own_source(&app, vm).await?,
+        None => restores::space::own(&app, query.trash).await?,
+    }))
 }
 
 async fn respond(

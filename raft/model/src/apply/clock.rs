@@ -98,18 +98,19 @@ impl Cx<'_> {
     }
 
     /// An item keeps the dates of its deletion and its expiry. If the step passes the expiry, the item keeps its remaining time
-    /// instead, so that neither a downtime nor a wrong clock empties the trash.
+    /// instead, so that neither a downtime nor a wrong clock empties the trash. A date stays even if it is now in the future,
+    /// because the new time may be the wrong one.
     fn step_trash_clock(&mut self, now: Timestamp, by_ms: i64) {
         let (keeps_dates, trash_ms) = (self.supports(Feature::KeptTrash), self.state.policy.trash_ms);
-        let step = |at: Timestamp| if keeps_dates { at.min(now) } else { moved(at, by_ms) };
         for id in self.state.trash.keys().copied().collect::<Vec<_>>() {
             let item = self.state.trash.get_mut(&id).expect("the item was just listed");
-            if keeps_dates && now.since_ms(item.kept_since()) >= trash_ms {
-                item.counts_from = Some(moved(item.kept_since(), by_ms));
-            }
-            (item.since, item.counts_from) = (step(item.since), item.counts_from.map(step));
-            if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
-                *at = step(*at);
+            if !keeps_dates {
+                item.since = moved(item.since, by_ms);
+                if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
+                    *at = moved(*at, by_ms);
+                }
+            } else if by_ms > 0 && now.since_ms(item.kept_since()) >= trash_ms {
+                item.counts_from = Some(moved(item.kept_since(), by_ms).min(now));
             }
         }
         for (node, mut evictions) in self.state.alerts.evictions.clone() {

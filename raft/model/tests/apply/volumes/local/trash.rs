@@ -198,6 +198,14 @@ fn clock_moves_only_an_expiry_that_it_would_pass() {
 }
 
 #[test]
+fn clock_that_is_set_back_moves_no_date() {
+    let (mut state, item) = deleted();
+    let (before, leadership) = (state.trash[&item].clone(), state.leadership.unwrap().revision);
+    tell(&mut state, Command::SetClock(SetClock { leadership, by_ms: -1 })).unwrap();
+    assert_eq!(state.trash[&item], before);
+}
+
+#[test]
 fn files_in_the_trash_without_a_record_never_expire() {
     let (mut state, item) = (with_root_disk(), TrashId(Uuid::from_u128(901)));
     state.policy.trash_ms = 0;
