@@ -121,6 +121,22 @@ fn schedule_saves_and_expires_a_detached_volume_on_another_node() {
 }
 
 #[test]
+fn name_of_a_deleted_volume_does_not_stand_for_outdated_data() {
+    let Some(site) = cluster(1) else { return };
+    detached(&site, "db", "data", 1);
+    for line in [
+        "backup create volume:data",
+        "vm attach db data",
+        "backup create db",
+        "vm detach db data",
+        "volume delete data --delete-data",
+    ] {
+        site.good(line);
+    }
+    site.bad("backup restore volume:data", &["newest intact data", "of VM `db`"]);
+}
+
+#[test]
 fn run_fails_without_the_file_of_a_detached_volume() {
     let Some(site) = cluster(1) else { return };
     detached(&site, "db", "data", 1);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 
-use crate::args::value::{Wait, bytes, count, duration, whole};
+use crate::args::value::{Wait, bytes, duration, whole};
 
 #[derive(Debug, Subcommand)]
 pub enum Verb {
@@ -55,16 +55,16 @@ pub struct Create {
     #[arg(long, value_name = "PROJECT")]
     pub only_project: Option<String>,
     /// Keep the newest N backups.
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
     pub keep_last: Option<u32>,
     /// Keep the newest backup of each of the last N days that have one.
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
     pub keep_daily: Option<u32>,
     /// Keep the newest backup of each of the last N weeks that have one.
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
     pub keep_weekly: Option<u32>,
     /// Keep the newest backup of each of the last N months that have one.
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = whole::<u32>)]
     pub keep_monthly: Option<u32>,
     /// The maximum time for which a guest is paused if its node's file system cannot clone the disk [default: 60s].
     #[arg(long, value_name = "DURATION", value_parser = duration)]

@@ -56,7 +56,7 @@ async fn create(cx: &Context, typed: Create) -> Result<(), Error> {
         time_zone: time_zone(typed.time_zone.as_ref()),
         project: typed.only_project,
         vms: typed.vms,
-        keep: Some(Retention { last, daily, weekly, monthly }).filter(|keep| *keep != Retention::default()),
+        keep: numbers.iter().any(Option::is_some).then_some(Retention { last, daily, weekly, monthly }),
         max_pause_s: typed.max_pause.map(|time| seconds("--max-pause", time)).transpose()?,
         check_bytes: typed.check_read,
         drill_every_s: drill_every_s.or(typed.no_drills.then_some(0)),

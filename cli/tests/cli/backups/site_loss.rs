@@ -120,7 +120,7 @@ fn site_returns_on_a_new_machine_and_writes_only_after_the_takeover() {
 #[test]
 fn detached_volumes_return_with_the_site() {
     let Some(mut site) = Site::new(1) else { return };
-    site.use_schedule("");
+    site.use_schedule("--keep-last 1");
     let id = detached(&site, "db", "archive", 1);
     detached(&site, "db", "scratch", 2);
     site.good("volume set scratch --backup off");

@@ -58,7 +58,8 @@ pub struct CreateBackupSchedule {
     /// Limits the schedule to these VMs.
     #[serde(default)]
     pub vms: Vec<String>,
-    /// The default is 14 daily and 6 monthly backups.
+    /// The default is 14 daily and 6 monthly backups. It states the whole retention, so a number that it omits is 0. With
+    /// `replace`, it is required if the schedule keeps more than the default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keep: Option<Retention>,
     /// The longest pause of a guest, in seconds. The default is 60.

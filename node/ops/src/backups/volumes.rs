@@ -85,7 +85,11 @@ pub fn choose<'a>(
         own.retain(|it| position_in(state, &state.volumes[&id], it).is_some());
     }
     if own.is_empty() {
-        own = list(Some(format!("{VOLUME_PREFIX}{name}")))?;
+        // A VM may have had the volume since its last own backup.
+        let named = list(Some(format!("{VOLUME_PREFIX}{name}")))?;
+        let series = Vec::from_iter(named.iter().filter_map(|it| Some(it.content.volume.as_ref()?.series)));
+        own = list(None)?;
+        own.retain(|it| it.content.series.iter().any(|one| series.contains(one)));
     }
     let Some(chosen) = best(state, &own) else { return Ok(None) };
     let newer = newest(state, own.iter().copied()).filter(|it| it.id != chosen.id);

@@ -2,7 +2,8 @@
 
 use holm_api::text;
 use holm_model::backup::{Run, Save, Task, VOLUME_PREFIX};
-use holm_model::backups::volumes::{needs_backup, of_item};
+use holm_model::backups::volumes::{of_item, was_used};
+use holm_model::message::Message;
 use holm_model::names::qualified_name;
 use holm_model::operation::OperationResult;
 use holm_model::{State, codes};
@@ -64,10 +65,12 @@ pub fn omissions(run: &Run) -> Vec<String> {
 /// Before cluster version 11, apply records a success for a run that has left out the data of a detached volume.
 pub fn has_missed_volume(state: &State, run: &Run) -> bool {
     let Task::Save(save) = &run.task else { return false };
-    let is_omitted =
-        |name: String| save.omissions.iter().any(|it| it.message == codes::omitted_volume(&name));
-    let mut omitted = state.volumes.values().filter(|it| is_omitted(qualified_name(&it.project, &it.name)));
-    !save.omissions.is_empty() && omitted.any(|it| !it.is_lost() && needs_backup(state, it))
+    let is_exempt = |message: &Message| {
+        let mut exempt = state.volumes.values().filter(|it| it.no_backup || !was_used(it));
+        exempt.any(|it| *message == codes::omitted_volume(&qualified_name(&it.project, &it.name)))
+    };
+    let is_of_volume = |message: &Message| message.as_coded().is_some_and(|it| it.code() == "omitted_volume");
+    save.omissions.iter().any(|it| is_of_volume(&it.message) && !is_exempt(&it.message))
 }
 
 pub fn result_message(run: &Run, result: &OperationResult) -> String {

@@ -75,7 +75,9 @@ impl<'a> Renderer<'a> {
         if let Some(result) = shown.result.as_mut().filter(|it| it.code == "succeeded")
             && operation.backup_run().is_some_and(|run| backups::has_missed_volume(self.state, run))
         {
-            result.message += ". Backups include detached volumes only after `holm cluster upgrade`";
+            if !self.state.supports(Feature::DetachedBackups) {
+                result.message += ". Backups include detached volumes only after `holm cluster upgrade`";
+            }
             (shown.state, result.code) = (api::OperationState::Failed, "incomplete".to_owned());
         }
         shown

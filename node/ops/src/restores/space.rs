@@ -44,7 +44,7 @@ pub async fn check_trash(app: &App, state: &State, item: &TrashItem) -> Result<(
 pub fn repository_bytes(state: &State, id: RepositoryId) -> u64 {
     let mut largest = BTreeMap::new();
     for backup in state.vault.in_repository(id) {
-        let bytes = largest.entry(backup.vm()).or_insert(0);
+        let bytes = largest.entry(backup.content.item()).or_insert(0);
         *bytes = backup.content.data_bytes.max(*bytes);
     }
     let stored_bytes = state.vault.repositories.get(&id).and_then(|it| it.stored_bytes);

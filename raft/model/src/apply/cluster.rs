@@ -54,6 +54,9 @@ impl Cx<'_> {
             if before < 8 && c.to >= 8 {
                 self.record_existing_backups();
             }
+            if before < 11 && c.to >= 11 {
+                self.record_existing_extents();
+            }
         }
         Ok(Outcome::Nothing)
     }

@@ -1,8 +1,13 @@
 //! Records and revokes the acceptance of a VM's risks.
 
+use std::collections::BTreeMap;
+
 use crate::apply::context::{Cx, invalid};
 use crate::command::RiskChange;
-use crate::records::accepted_risk::AcceptedRisk;
+use crate::records::accepted_risk::{AcceptedRisk, DataAtRisk, Extent, LossKind};
+use crate::records::vm::Vm;
+use crate::state::replicated::State;
+use crate::values::id::DiskId;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::{codes, limits};
 
@@ -42,4 +47,31 @@ impl Cx<'_> {
         }
         Ok(Outcome::Vm(vm.id))
     }
+
+    /// Limits the acceptances of an upgraded cluster to the disks that they stand for now.
+    pub(super) fn record_existing_extents(&mut self) {
+        for (id, mut accepted) in self.state.accepted_risks.clone() {
+            let Some(vm) = self.state.vms.get(&id) else { continue };
+            for (loss, risk) in &mut accepted {
+                risk.exposure.extent = present_extent(self.state, vm, *loss, risk.exposure.data);
+            }
+            self.state.accepted_risks.insert(id, accepted);
+        }
+    }
+}
+
+/// None if `data` does not identify the lost disks.
+fn present_extent(state: &State, vm: &Vm, loss: LossKind, data: DataAtRisk) -> Option<Extent> {
+    let mut disks: BTreeMap<DiskId, u64> = match data {
+        DataAtRisk::All => state.local_disks_of(vm).iter().map(|it| (it.id, it.size_gib)).collect(),
+        DataAtRisk::SomeDisks => {
+            let excluded = state.local_volumes_of(vm).filter(|(volume, _)| volume.no_backup);
+            excluded.map(|(_, disk)| (disk.id, disk.size_gib)).collect()
+        }
+        DataAtRisk::Nothing | DataAtRisk::SinceBackup | DataAtRisk::Unknown => return None,
+    };
+    let shared =
+        vm.spec.volumes.iter().filter(|id| loss == LossKind::Site && state.disk_of_volume(**id).is_none());
+    disks.extend(shared.map(|id| (DiskId::from(*id), 0)));
+    (data == DataAtRisk::All || disks.len() == 1).then_some(Extent { disks, backup_at: None })
 }

@@ -57,8 +57,9 @@ fn refusal(volumes: &[&Volume]) -> Option<Error> {
             "these volumes were not saved, because this command saves only attached ones: {names}"
         ),
         hint: Some(format!(
-            "save everything in a repository with `holm backup create --all`, attach each volume to a VM, or leave it out \
-             with `holm volume set {name} --backup off --project {project}`"
+            "use `holm backup create --all` instead of this command, name the VMs instead of --all, or attach each volume to \
+             a VM. If no backup needs the volume, not even in a schedule, run \
+             `holm volume set {name} --backup off --project {project}`"
         )),
     })
 }
