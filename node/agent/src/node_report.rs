@@ -13,7 +13,7 @@ use holm_model::condition::{
 };
 use holm_model::host_devices::Offer;
 use holm_model::host_software::HostSoftware;
-use holm_model::node::{HypervisorFacts, NodeReport};
+use holm_model::node::{HypervisorFacts, HypervisorKind, NodeReport};
 use holm_model::node_profile::NodeProfile;
 use holm_model::reply::Done;
 use holm_model::resources::PCPU;
@@ -301,14 +301,17 @@ async fn next_report(
     found.extend(
         hypervisor_facts::condition(&known.state, &facts, here.expects_real_guests).filter(|_| !is_witness),
     );
-    if hypervisors::is_top_without_vms(&known.state) {
-        // The fault of the hypervisor still keeps VMs away.
-        found.remove(KVM_MISSING);
+    let needs_no_kvm = hypervisors::is_top_without_vms(&known.state) && found.remove(KVM_MISSING).is_some();
+    if let Some(message) =
+        found.get_mut(KVM_MISSING).filter(|_| known.state.vms.is_empty() && known.state.top.is_none())
+    {
+        message.push_str(". A top without VMs needs no KVM, so this also ends when a cell joins");
     }
     let vcpus_max = topology.kvm.map_or(u64::MAX, |kvm| kvm.max_vcpus as u64);
     let mut inventory =
         inventory(here.ratios, amounts(&host, shared_cpus(&topology, &offer)), vcpus_max, last);
-    if is_witness {
+    // Without the condition, only the fault of a real hypervisor would keep VMs away.
+    if is_witness || needs_no_kvm && facts.kind == HypervisorKind::Simulated {
         inventory.clear();
     } else if !offer.cpus.is_empty() {
         let dedicated = offer.cpus.len() as u64;

@@ -24,6 +24,11 @@ fn until_kvm_is_missed(site: &Site, is_missed: bool) {
     assert!(!(is_missed && check.status.success()));
 }
 
+fn assert_fits_nowhere(site: &Site, cause: &str) {
+    let plan = site.run("vm create new --image guest --memory 64M --dry-run -o json");
+    assert!(!plan.status.success() && String::from_utf8_lossy(&plan.stdout).contains(cause), "{plan:?}");
+}
+
 #[test]
 fn new_host_without_kvm_takes_no_vm_but_can_be_a_top() {
     let Some(publisher) = Publisher::new("a host without KVM") else { return };
@@ -35,10 +40,9 @@ fn new_host_without_kvm_takes_no_vm_but_can_be_a_top() {
     host.start_with(&["run", "--hypervisor", "auto"]);
     top.until_node("n1", true);
     import_guest(&publisher, &top);
-    top.bad("vm create web --image guest --memory 64M", &["hypervisor"]);
     until_kvm_is_missed(&top, true);
+    assert_fits_nowhere(&top, "its hypervisor cannot run VMs");
 
-    top.run("vm delete web");
     Site::new(&publisher, 1).join(&top, "shop");
     until_kvm_is_missed(&top, false);
 }
@@ -53,9 +57,9 @@ fn simulated_vms_are_a_problem_that_fails_no_rollout() {
     hide_hypervisor(&cell.hosts[0]);
     publisher.release_with("9.1.0", "export HOLMD_HYPERVISOR=auto", 0);
     top.good("rollout start --release @/9.1.0.tar.zst --waves 100% --settle 0s --trial-soak 1s");
-    until_some("the rollout succeeds", || top.read("rollout status").filter(|it| it["state"] == "succeeded"));
+    until_some("the rollout succeeds", || top.read("rollout status").filter(|it| it["state"] == "done"));
 
     until_kvm_is_missed(&cell, true);
     assert_eq!(cell.json("vm show web")["status"], "ACTIVE");
-    cell.bad("vm create new --image guest --memory 64M", &["simulated"]);
+    assert_fits_nowhere(&cell, "KvmMissing");
 }

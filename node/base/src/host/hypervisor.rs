@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use holm_model::node::HypervisorKind;
+use holm_model::version::Feature;
 use holm_model::{NodeId, State, hypervisors};
 use holm_raft::{Handle, cadence};
 use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect, may_have_run_guests};
@@ -101,8 +102,10 @@ async fn has_to_change(raft: &Handle) -> bool {
 
 fn must_be_real(state: &State, me: NodeId) -> bool {
     let Some(node) = state.nodes.get(&me).filter(|node| !node.witness) else { return false };
-    // Another driver would fail the upgrade or the reboot.
-    !(hypervisors::simulates(node) && (state.vms_on(me).next().is_some() || compares_hosts(state)))
+    // Another driver would fail the upgrade or the reboot. After a rollback, the previous release would require KVM of a top.
+    let may_roll_back = hypervisors::is_top_without_vms(state) && !state.supports(Feature::HostDefaults);
+    let has_vms = state.vms_on(me).next().is_some();
+    !(hypervisors::simulates(node) && (has_vms || compares_hosts(state) || may_roll_back))
 }
 
 /// Earlier releases wrote no marker, but their guests have left records.
