@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use super::plan::Plan;
 use super::superseded::Superseded;
 use super::survey::{Member, Survey, ask, ask_any};
+use crate::cadence;
 use crate::core::Core;
 use crate::host::{durable, files};
 use crate::identity::Generation;
@@ -26,6 +27,8 @@ pub(crate) const FILE: &str = "rival.json";
 /// The nodes that this one has known. The usual next step of a recovery removes the very node that can be a rival.
 pub(crate) const KNOWN_FILE: &str = "known-nodes.json";
 const PERIOD: Duration = Duration::from_secs(2);
+/// A removed node is asked in one of so many rounds, because it is most probably gone permanently.
+const ROUNDS_PER_REMOVED: u64 = 15;
 const WAIT: Duration = Duration::from_secs(1);
 
 /// A meeting with another recovery.
@@ -104,20 +107,33 @@ pub(crate) async fn watch(core: Arc<Core>) {
     if core.identity.generation().number == 1 {
         return std::future::pending().await;
     }
-    loop {
-        if let Err(error) = look(&core).await {
+    // A damaged list is written again.
+    let mut known: Vec<Member> = read(&core.data_dir.join(KNOWN_FILE)).ok().flatten().unwrap_or_default();
+    for round in 0..u64::MAX {
+        let noted = note_nodes(&core, &mut known);
+        if let Err(error) = look(&core, &known, round.is_multiple_of(ROUNDS_PER_REMOVED)).await.and(noted) {
             tracing::warn!(%error, "cannot compare this recovery of the cluster with others");
         }
-        tokio::time::sleep(PERIOD).await;
+        cadence::tick(PERIOD).await;
     }
 }
 
-async fn look(core: &Core) -> io::Result<()> {
+async fn look(core: &Core, known: &[Member], asks_removed: bool) -> io::Result<()> {
     let (identity, dir, own) = (&core.identity, core.data_dir.as_path(), core.identity.generation());
     let rivalry = Rivalry::read(dir)?;
     publish(core, rivalry.clone());
     let has_met = rivalry.is_some_and(|it| it.own == own);
-    let asked = absent_nodes(core, has_met)?.into_iter().map(|member| async move {
+    let published = core.state();
+    let hears_leader = core.leader() == Some(identity.node)
+        || core.silent_ms().is_some_and(|silent| u128::from(silent) < PERIOD.as_millis());
+    // After a meeting, any node can open the chosen generation.
+    let may_differ = |it: &&Member| match published.state.nodes.get(&it.node) {
+        _ if it.node == identity.node => false,
+        Some(node) => has_met || !node.up || !hears_leader,
+        None => has_met || asks_removed,
+    };
+    let candidates = Vec::from_iter(known.iter().filter(may_differ).cloned());
+    let asked = candidates.into_iter().map(|member| async move {
         let survey = match ask(&core.trust, identity, member.node, &member.addr, WAIT).await {
             None => ask_any(&core.trust, identity, &member.addr, WAIT).await,
             found => found,
@@ -169,22 +185,18 @@ fn publish(core: &Core, rivalry: Option<Rivalry>) {
     core.rivalry.send_if_modified(|known| std::mem::replace(known, rivalry) != *known);
 }
 
-/// The present and former nodes that may belong to another generation. After a meeting, any node can open the chosen one.
-fn absent_nodes(core: &Core, has_met: bool) -> io::Result<Vec<Member>> {
-    let (path, published) = (core.data_dir.join(KNOWN_FILE), core.state());
-    let before: Vec<Member> = read(&path)?.unwrap_or_default();
-    let mut known = core.survey().members;
+/// Brings the list of present and former nodes up to date.
+fn note_nodes(core: &Core, known: &mut Vec<Member>) -> io::Result<()> {
+    let mut all = core.known_members(&core.state().state);
     // An address that a present node has is asked under that node's name.
-    let is_former = |old: &&Member| known.iter().all(|it| it.node != old.node && it.addr != old.addr);
-    let former = Vec::from_iter(before.iter().filter(is_former).cloned());
-    known.extend(former);
-    if known != before {
-        write(&path, &known)?;
+    let is_former = |old: &&Member| all.iter().all(|it| it.node != old.node && it.addr != old.addr);
+    let former = Vec::from_iter(known.iter().filter(is_former).cloned());
+    all.extend(former);
+    if all == *known {
+        return Ok(());
     }
-    let is_current = core.silent_ms().is_some_and(|silent| u128::from(silent) < PERIOD.as_millis());
-    let is_up = |node| is_current && published.state.nodes.get(&node).is_some_and(|it| it.up);
-    known.retain(|it| it.node != core.node() && (has_met || !is_up(it.node)));
-    Ok(known)
+    *known = all;
+    write(&core.data_dir.join(KNOWN_FILE), &*known)
 }
 
 fn read<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {

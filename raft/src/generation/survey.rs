@@ -74,11 +74,6 @@ impl Core {
     pub(crate) fn survey(&self) -> Survey {
         let (published, metrics) = (self.state(), self.metrics());
         let state = &published.state;
-        let member = |node: &holm_model::node::Node| Member {
-            node: node.id,
-            name: node.name.clone(),
-            addr: self.peers.addr(node.id).unwrap_or_else(|| node.peer_addr.clone()),
-        };
         let configs = metrics.membership_config.membership().get_joint_config();
         Survey {
             cluster: self.identity.cluster,
@@ -93,11 +88,21 @@ impl Core {
                 let kind = format!("{:?}", event.kind).to_lowercase();
                 (event.at, format!("{kind} {} {}", event.name, event.what))
             }),
-            members: state.nodes.values().map(member).collect(),
+            members: self.known_members(state),
             voters: configs.iter().map(|voters| voters.iter().copied().map(node_id).collect()).collect(),
             replicated_vms: state.mirrors().map(|(vm, _)| qualified_name(&vm.project, &vm.name)).collect(),
             choice: self.rivalry.borrow().as_ref().and_then(|it| it.choice),
         }
+    }
+
+    /// The nodes of `state`, at the addresses that this node uses.
+    pub(super) fn known_members(&self, state: &holm_model::State) -> Vec<Member> {
+        let member = |node: &holm_model::node::Node| Member {
+            node: node.id,
+            name: node.name.clone(),
+            addr: self.peers.addr(node.id).unwrap_or_else(|| node.peer_addr.clone()),
+        };
+        state.nodes.values().map(member).collect()
     }
 
     /// Milliseconds since this node last heard a leader or, as the leader, a majority; none if it has not since its start.
