@@ -8,6 +8,7 @@ use holm_testing::until_some;
 use serde_json::Value;
 
 use super::site;
+use crate::alerts::receivers::Hook;
 use crate::hosts::publisher::Publisher;
 use crate::hosts::site::{Site, until_equal};
 
@@ -46,7 +47,8 @@ fn until_refusing(site: &Site) {
 
 /// Both nodes run and have met. Also returns the disks of `n2`.
 fn rivals(publisher: &Publisher, on_n1: &[&str]) -> (Site, [PathBuf; 2]) {
-    let mut site = site(publisher, 2);
+    let (mut site, hook) = (site(publisher, 2), Hook::start());
+    site.good(&format!("alert target create ops --webhook {}", hook.url()));
     site.good("alert policy set --delay 0 --group 0");
     site.good("vm create old --image guest --memory 64M --disk 1G --node n2");
     until_some("both vote", || {

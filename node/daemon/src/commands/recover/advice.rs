@@ -29,15 +29,10 @@ impl CommandLine<'_> {
         )
     }
 
-    fn with(self, options: &str) -> String {
+    pub fn with(self, options: &str) -> String {
         if let Some((_, node)) = self.remote {
             return self.on(node) + options;
         }
-        self.on_host(options)
-    }
-
-    /// The command for a shell on this node.
-    pub fn on_host(self, options: &str) -> String {
         let data_dir = if self.data_dir == Path::new(DEFAULT_DATA_DIR) {
             String::new()
         } else {
@@ -91,7 +86,7 @@ pub fn node_table(found: &SurveyResults, now: SystemTime) -> String {
 }
 
 /// A sentence with its leading line break. Empty if the node has no change.
-pub fn last_change(survey: &Survey, now: SystemTime) -> String {
+fn last_change(survey: &Survey, now: SystemTime) -> String {
     let Some((at, what)) = &survey.last_change else { return String::new() };
     let ago = now.duration_since(SystemTime::UNIX_EPOCH + Duration::from_millis(at.0)).unwrap_or_default();
     format!("\nThe last change stored on `{}` was made {}: {what}.", survey.name, time_ago(ago))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::{Instant, SystemTime};
+use std::time::Instant;
 
 use anyhow::{Context, Result, bail, ensure};
 use holm_node_base::config::Config;
@@ -12,7 +12,7 @@ use holm_raft::generation::rivals::{Choice, Rivalry};
 use holm_raft::generation::survey::{Member, Survey, SurveyResults, survey_at};
 use holm_raft::identity::Identity;
 
-use super::advice::{CommandLine, copies_in_doubt, last_change, names};
+use super::advice::{CommandLine, copies_in_doubt, names};
 use super::{Decision, PAUSE, RESTART_TIMEOUT};
 
 const COST: &str = "The changes that the other side has made since its recovery are lost, but its disks are kept. Afterwards, \
@@ -35,20 +35,22 @@ fn rivals(found: &SurveyResults) -> impl Iterator<Item = (&Member, &Survey)> {
 }
 
 pub fn advice(rivalry: &Rivalry, found: &SurveyResults, command: CommandLine<'_>) -> String {
-    let (own, rival, now) = (&found.own, &rivalry.rival, SystemTime::now());
-    let sides = [own].into_iter().chain(rivals(found).map(|(_, other)| other).take(1));
-    let changes: String = sides.map(|it| last_change(it, now)).collect();
+    let (own, rival) = (&found.own, &rivalry.rival);
+    let keep = match command.remote {
+        Some(_) => format!("{} --follow", command.on(&rival.name)),
+        None => command.with(" --keep"),
+    };
     format!(
         "Cluster `{}` was recovered twice. Node `{}` and node `{}` at {} each have their own generation {}, so VMs may run twice. \
-         Both sides refuse changes until you choose one.\n{changes}\n\nTo continue with the side of `{1}`, run:\n\n  {}\n\nTo continue \
+         Both sides refuse changes until you choose one. To compare them, run `holm vm list` and `holm events` on each.\n\nTo continue with the side of `{1}`, run:\n\n  {}\n\nTo continue \
          with the side of `{2}`, run:\n\n  {}\n\n{COST}{}{}",
         own.cluster_name,
         own.name,
         rival.name,
         rival.addr,
         own.generation.number,
-        command.on_host(" --keep"),
-        command.on_host(" --follow"),
+        keep,
+        command.with(" --follow"),
         copies_in_doubt(&own.replicated_vms),
         outsiders(rivalry, found),
     )
@@ -73,8 +75,10 @@ fn outsiders(rivalry: &Rivalry, found: &SurveyResults) -> String {
 
 pub fn keep(rivalry: &Rivalry, found: &SurveyResults) -> Result<Decision> {
     let own = &found.own;
+    let mut others = found.others.iter().filter_map(|(_, survey)| survey.as_ref());
+    let is_behind = others.any(|it| it.generation == own.generation && it.last_log > own.last_log);
     ensure!(
-        own.heard_ms.is_some_and(|ms| ms < CURRENT_MS),
+        !is_behind || own.heard_ms.is_some_and(|ms| ms < CURRENT_MS),
         "node `{}` has no contact with the leader of its side, so it may lack changes. Try again, or use another node of that side",
         own.name
     );
