@@ -124,8 +124,7 @@ async fn look(core: &Core, known: &[Member], asks_removed: bool) -> io::Result<(
     publish(core, rivalry.clone());
     let has_met = rivalry.is_some_and(|it| it.own == own);
     let published = core.state();
-    let hears_leader = core.leader() == Some(identity.node)
-        || core.silent_ms().is_some_and(|silent| u128::from(silent) < PERIOD.as_millis());
+    let hears_leader = core.silent_ms().is_some_and(|silent| u128::from(silent) < PERIOD.as_millis());
     // After a meeting, any node can open the chosen generation.
     let may_differ = |it: &&Member| match published.state.nodes.get(&it.node) {
         _ if it.node == identity.node => false,
