@@ -69,7 +69,7 @@ fn file_differences(daemon: &Daemon, own: &[&Vm]) -> Vec<String> {
     let (root, node) = (daemon.vm_root(), &daemon.name);
     let mut found = Vec::new();
     let mut others = names(&root);
-    others.retain(|name| !["volumes", "trash", "storage.json"].contains(&name.as_str()));
+    others.retain(|name| !["volumes", "trash", "storage.json", ".ballast"].contains(&name.as_str()));
     for vm in own {
         let directory = root.join(vm.id.to_string());
         others.remove(&vm.id.to_string());
