@@ -14,7 +14,6 @@ use tokio::sync::{Notify, RwLock, watch};
 use tokio::time::Instant;
 
 use crate::applied::Waiters;
-use crate::generation::rivals::Rivalry;
 use crate::identity::Identity;
 use crate::leadership::leases::shared::Leases;
 use crate::leadership::loads::Loads;
@@ -27,6 +26,7 @@ use crate::peers::audited::AuditSender;
 use crate::peers::incoming::IncomingSnapshot;
 use crate::peers::outbox::Outbox;
 use crate::published::{Published, RaftStatus, Removed};
+use crate::rivalry::Rivalry;
 use crate::snapshot;
 use crate::state_machine::Raft;
 use crate::store::LogStore;

@@ -19,8 +19,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use crate::core::{Core, deadline_after};
-use crate::generation::rivals::Rivalry;
-use crate::generation::survey::Member;
 use crate::host::blocking;
 use crate::host::runtime::Runtime;
 use crate::identity::Identity;
@@ -30,6 +28,7 @@ use crate::part_watchers::{self, PartWatcher};
 use crate::peers::audited::AuditedCall;
 use crate::peers::rpc::ProposalResult;
 use crate::published::{Committed, ProposeError, Published, RaftStatus, ReadError};
+use crate::rivalry::{Member, Rivalry};
 use crate::upgrade::UpgradeBlocker;
 
 /// Longest time that a controller waits for its proposal.

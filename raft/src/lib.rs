@@ -30,6 +30,7 @@ mod progress_exchange;
 mod propose;
 mod published;
 mod read;
+mod rivalry;
 #[cfg_attr(not(feature = "simulation"), doc(hidden))]
 pub mod simulated;
 pub mod snapshot;

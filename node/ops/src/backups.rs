@@ -4,6 +4,7 @@ pub mod calendar;
 pub mod catalog;
 pub mod choice;
 pub mod description;
+pub mod detached;
 pub mod files;
 pub mod layout;
 pub mod render;

@@ -8,3 +8,4 @@ pub mod explain_cells;
 pub mod policy;
 pub mod rebalance;
 pub mod refusals;
+pub mod trial_state;

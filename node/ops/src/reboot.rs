@@ -20,7 +20,7 @@ use holm_sched::decide::reboot::{obstacles, obstacles_to_resuming};
 use holm_wording::Worded;
 use uuid::Uuid;
 
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::vms::migrate::check_version;
 use crate::{
     Accepted, Basis, Failure, Intent, Result, Snapshot, nodes, perform, require_feature, run_blocking,

@@ -19,7 +19,7 @@ use holm_node_base::app::App;
 use holm_sched::questions::risk::{Assessor, Prospect, Return};
 use holm_sched::what_if::Voters;
 
-use crate::backups::volumes::find_detached;
+use crate::backups::detached::find_detached;
 use crate::{Accepted, Basis, Failure, Intent, Result, perform, require_feature, timestamp};
 
 pub async fn accept(

@@ -14,7 +14,7 @@ use holm_node_base::app::App;
 use holm_sched::controllers::shutdown::by_start_order;
 use holm_wording::Worded;
 
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::reboot::update::refuse_during_installation;
 use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, timestamp};
 

@@ -11,9 +11,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use holm_model::{ClusterId, NodeId};
+use holm_model::NodeId;
+use serde::Serialize;
 use serde::de::DeserializeOwned;
-use serde::{Deserialize, Serialize};
 
 use super::plan::Plan;
 use super::superseded::Superseded;
@@ -22,6 +22,7 @@ use crate::cadence;
 use crate::core::Core;
 use crate::host::{durable, files};
 use crate::identity::Generation;
+pub use crate::rivalry::{Choice, Rivalry};
 
 pub(crate) const FILE: &str = "rival.json";
 /// The nodes that this one has known. The usual next step of a recovery removes the very node that can be a rival.
@@ -30,26 +31,6 @@ const PERIOD: Duration = Duration::from_secs(2);
 /// A removed node is asked in one of so many rounds, because it is most probably gone permanently.
 const ROUNDS_PER_REMOVED: u64 = 15;
 const WAIT: Duration = Duration::from_secs(1);
-
-/// A meeting with another recovery.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rivalry {
-    /// The generation of this node at the meeting.
-    pub own: Generation,
-    /// A node of the other recovery.
-    pub rival: Member,
-    pub choice: Option<Choice>,
-}
-
-/// A person's decision, as far as this node has learned it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Choice {
-    /// The chosen side continues as this generation.
-    Kept(Generation),
-    /// The node `node` of the Raft group `group` is to open the next generation.
-    Yielded { group: ClusterId, node: NodeId },
-}
 
 impl Generation {
     pub fn is_rival_of(self, other: Self) -> bool {

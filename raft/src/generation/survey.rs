@@ -14,7 +14,6 @@ use holm_trust::Trust;
 use openraft::Instant as _;
 use serde::{Deserialize, Serialize};
 
-use super::rivals::Choice;
 use crate::core::Core;
 use crate::data_dir::Error;
 use crate::identity::{Generation, Identity};
@@ -22,6 +21,8 @@ use crate::log_clock::boot_ms;
 use crate::membership::credentials::Credentials;
 use crate::peers::rpc::Caller;
 use crate::peers::{connect, context, open, within};
+use crate::rivalry::Choice;
+pub use crate::rivalry::Member;
 use crate::types::node_id;
 
 /// Longest wait for one node.
@@ -52,14 +53,6 @@ pub struct Survey {
     /// A person's choice between two recoveries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choice: Option<Choice>,
-}
-
-/// A node as another one knows it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Member {
-    pub node: NodeId,
-    pub name: String,
-    pub addr: String,
 }
 
 /// What this node has, and each other node that it knows, where that answers.

@@ -36,7 +36,7 @@ pub const PLANS: &[Plan] = &[
             &["simulated", "part_watchers", "leadership/leases/shared"],
             &["host"],
             &["identity", "snapshot", "peers"],
-            &["store", "state_machine"],
+            &["store", "state_machine", "rivalry"],
             &["membership/credentials", "golden"],
             &["data_dir", "core"],
             &[

@@ -5,6 +5,7 @@
 
 mod full;
 mod images;
+mod item;
 mod volume;
 
 use std::collections::BTreeMap;
@@ -26,16 +27,16 @@ use holm_node_ops::backups::description::Describer;
 use holm_node_ops::backups::layout::{self, Description};
 use holm_node_ops::vms::backup::{CaptureError, Source, Volumes};
 use holm_node_ops::{Project, READ_TIMEOUT, node_name};
-use holm_restic::{ChunkList, Earlier, Error, Id, Writer, chunk_sizes};
+use holm_restic::{ChunkList, Earlier, Error, Id, Writer};
 use holm_vmm::baseline::Baselines;
 use holm_vmm::storage::{Captured, Progress};
 
+use self::item::{DEFERRALS_MAX, chunk_sizes_of, defer};
 use super::snapshot::{begin, finish, save_state};
 use super::turn::{Ending, Turn, failed};
 
-/// A VM that is not ready gets a turn this often, for ten minutes.
+/// A VM that is not ready gets a turn this often.
 const DEFERRAL: Duration = Duration::from_secs(5);
-const DEFERRALS_MAX: u32 = 120;
 /// After this many backups from a baseline, a disk is read completely.
 const REUSES_MAX: u32 = 30;
 
@@ -129,10 +130,6 @@ async fn read_source(turn: &Turn, id: VmId, item: Item) -> Result<Source, TurnEn
     let source =
         Source::read(&turn.app, state, &Project::default(), id, Volumes::Included, LATEST_FORMAT).await;
     source.map_err(|failure| if is_busy { later(failure.with_hint()) } else { failed(failure) })
-}
-
-fn defer(item: Item, cause: String) -> TurnEnd {
-    if item.deferrals < DEFERRALS_MAX { TurnEnd::Deferred } else { TurnEnd::Failed(cause) }
 }
 
 fn capture_failed(item: Item, CaptureError { detail, hint, is_temporary }: CaptureError) -> TurnEnd {
@@ -317,18 +314,4 @@ fn chunked_files<'a>(
     let disks = captured.disks.iter().zip(chunk_sizes_of(turn, vm, captured)?);
     let disks = disks.filter_map(|(disk, size)| Some((disk.file.as_ref()?, size)));
     Ok(disks.chain(images.iter().map(|(_, file)| file).zip(images::chunk_sizes_of(images)?)).collect())
-}
-
-fn chunk_sizes_of(turn: &Turn, vm: VmId, captured: &Captured) -> Result<Vec<u32>, Error> {
-    let latest = turn.state().vault.newest_intact(turn.run.repository, Some(vm));
-    let mut sizes = Vec::new();
-    for disk in &captured.disks {
-        let known = latest.and_then(|backup| backup.content.chunk_bytes.get(&disk.id).copied());
-        sizes.push((disk.file.as_ref().map_or(Ok(0), file_bytes)?, known));
-    }
-    Ok(chunk_sizes(&sizes))
-}
-
-fn file_bytes(file: &File) -> Result<u64, Error> {
-    file.metadata().map(|meta| meta.len()).map_err(Error::Source)
 }

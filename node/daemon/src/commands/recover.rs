@@ -2,35 +2,26 @@
 //! it stands and what to type. With them it writes a plan, which the running daemon restarts to carry out.
 
 mod advice;
+mod decision;
 mod rivals;
 
-use std::path::Path;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail};
 use holm_node_base::config::Config;
-use holm_node_base::host::clock;
 use holm_raft::generation::Superseded;
-use holm_raft::generation::plan::{Deadline, Plan, Step};
-use holm_raft::generation::rivals::Rivalry;
+use holm_raft::generation::plan::Plan;
 use holm_raft::generation::survey::{Member, Survey, SurveyResults, survey, survey_at};
 use holm_raft::generation::verdict::Verdict;
 use holm_raft::identity::{Generation, Identity};
 
 pub(super) use self::advice::{ACCESS_RETURNS, CommandLine, copies_in_doubt};
 use self::advice::{advice, names, next_steps, node_table};
+pub(super) use self::decision::{Decision, Unfinished};
 use super::output::print;
 use crate::cli::Recover;
 
-/// Longest wait for the daemon to carry out a plan. A service manager may first have to start it again.
-const RESTART_TIMEOUT: Duration = Duration::from_secs(60);
-const SOCKET_WAIT: Duration = Duration::from_secs(5);
-const PAUSE: Duration = Duration::from_millis(200);
-const MEMBER_WAIT: Duration = Duration::from_secs(15);
 const NO_DAEMON: &str = "the daemon of this node does not respond. Start it with `systemctl start holmd`, and then run this command again";
-const NOT_YET_A_MEMBER: &str = "This node has not rejoined yet, because the recovered cluster has not contacted it. It keeps waiting. \
-    If it was removed there, it can only join as a new node, with `holmd reset` and `holmd join`. \
-    It still has the disks of its VMs, which may be their only copies.";
 
 /// `holmd recover`
 ///
@@ -41,55 +32,6 @@ pub fn run(args: &Recover) -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let decision = runtime.block_on(decide(args, CommandLine { data_dir: &data_dir, remote: None }))?;
     runtime.block_on(decision.carry_out(&data_dir, &mut print))
-}
-
-/// The error of work that may still take effect.
-#[derive(Debug, thiserror::Error)]
-#[error("{0}")]
-pub(super) struct Unfinished(pub &'static str);
-
-/// The result of the checks, which change nothing.
-#[derive(Default)]
-pub(super) struct Decision {
-    /// The generation that this node would end.
-    pub ends: Option<Generation>,
-    plan: Option<Plan>,
-    is_written: bool,
-    /// The meeting with another recovery that this decision ends. Without a plan, the other side is chosen.
-    settles: Option<Rivalry>,
-    /// The text before the wait for the daemon.
-    pub before: String,
-    after: Option<String>,
-}
-
-impl Decision {
-    /// Lets the plan expire when the wait for the daemon ends.
-    pub fn with_deadline(mut self) -> Result<Self> {
-        if let Some(plan) = self.plan.as_mut().filter(|_| !self.is_written) {
-            let boot_ns = clock::boot_ns() + RESTART_TIMEOUT.as_nanos() as u64;
-            plan.deadline = Some(Deadline { boot: holm_vmm::host::boot_id()?, boot_ns });
-        }
-        Ok(self)
-    }
-
-    pub async fn carry_out(self, data_dir: &Path, print: &mut dyn FnMut(&str)) -> Result<()> {
-        if let Some(plan) = self.plan.as_ref().filter(|_| !self.is_written) {
-            self.settles.iter().try_for_each(|rivalry| rivalry.keep(plan, data_dir))?;
-            plan.write(data_dir)?;
-        }
-        print(&self.before);
-        let plan = match (self.plan, &self.settles) {
-            (None, Some(rivalry)) => Some(rivals::yield_to_rival(rivalry, data_dir).await?),
-            (plan, _) => plan,
-        };
-        if let Some(plan) = plan {
-            finish(data_dir, &plan).await?;
-            let is_done = !matches!(plan.step, Step::Follow) || is_member(data_dir).await?;
-            print(if is_done { "Done." } else { NOT_YET_A_MEMBER });
-        }
-        self.after.iter().for_each(|text| print(text));
-        Ok(())
-    }
 }
 
 pub(super) async fn decide(args: &Recover, command: CommandLine<'_>) -> Result<Decision> {
@@ -190,55 +132,6 @@ fn follow(generation: Generation) -> Decision {
     let before =
         format!("This node is rejoining the cluster in generation {}. VMs keep running.", generation.number);
     Decision { plan: Some(Plan::follow(generation)), before, ..Decision::default() }
-}
-
-/// Waits until the daemon has carried out the plan.
-async fn finish(data_dir: &Path, plan: &Plan) -> Result<()> {
-    let addr = &Config::read(data_dir)?.peer.advertised();
-    let begun = Instant::now();
-    while begun.elapsed() < RESTART_TIMEOUT {
-        let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own.generation);
-        if own == Some(plan.generation) {
-            return await_socket(data_dir).await;
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
-    match Plan::read(data_dir)? {
-        _ if plan.deadline.is_some() => bail!(Unfinished(
-            "holmd has not finished the recovery in time, and cancels it unless it has begun"
-        )),
-        Some(_) => {
-            bail!(
-                "the daemon is not running. The recovery continues when you start it with `systemctl start holmd`"
-            )
-        }
-        None => {
-            bail!("the daemon does not respond at {addr} yet. To find the reason, run `journalctl -u holmd`")
-        }
-    }
-}
-
-/// Waits for a state that contains this node. A node that follows begins without one, so it cannot know that it was removed.
-async fn is_member(data_dir: &Path) -> Result<bool> {
-    let (addr, begun) = (&Config::read(data_dir)?.peer.advertised(), Instant::now());
-    while begun.elapsed() < MEMBER_WAIT {
-        let own = survey(data_dir, addr).await.ok().flatten().map(|found| found.own);
-        if own.is_some_and(|own| own.members.iter().any(|it| it.node == own.node)) {
-            return Ok(true);
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
-    Ok(false)
-}
-
-/// Waits until `holm` can reach the restarted daemon, which opens its socket shortly after its peer service. A daemon that was
-/// started with `--run-dir` has the socket elsewhere, so the wait is short.
-async fn await_socket(data_dir: &Path) -> Result<()> {
-    let (socket, begun) = (Config::read(data_dir)?.run_dir.join("api.sock"), Instant::now());
-    while tokio::net::UnixStream::connect(&socket).await.is_err() && begun.elapsed() < SOCKET_WAIT {
-        tokio::time::sleep(PAUSE).await;
-    }
-    Ok(())
 }
 
 /// Each missing voter must be stated off, and nothing that answers can be.

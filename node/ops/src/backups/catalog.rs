@@ -14,7 +14,7 @@ use holm_model::version::Feature;
 use holm_model::{RepositoryId, State, VmId};
 use holm_node_base::app::App;
 
-use super::{choose_repository, command, volumes};
+use super::{choose_repository, command, detached};
 use crate::vms::backup::pause_limit;
 use crate::{Accepted, Basis, Failure, Intent, Project, Result, perform, require_feature};
 
@@ -157,8 +157,8 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateBackup) -> Result<A
     }
     let max_pause_s = max_pause_s(body.max_pause_s)?;
     perform(&app.raft, intent, Basis::Fresh, |state| {
-        let item = |name: &String| match volumes::find_detached(state, &intent.project, name) {
-            Some(volume) => volumes::item_to_save(state, volume?),
+        let item = |name: &String| match detached::find_detached(state, &intent.project, name) {
+            Some(volume) => detached::item_to_save(state, volume?),
             None => find_local_vm(state, &intent.project, name),
         };
         let vms = body.vms.iter().map(item).collect::<Result<_>>()?;

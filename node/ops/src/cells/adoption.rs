@@ -28,7 +28,7 @@ use holm_trust::pairing::PairingCode;
 
 use self::backups::{note_later_changes, stolen_keys};
 use super::takeover;
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::spares::failures::{lost, refused};
 use crate::spares::release;
 use crate::spares::verdict::JOIN_MAX_S;

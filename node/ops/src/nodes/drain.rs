@@ -12,7 +12,7 @@ use holm_node_base::app::App;
 use holm_sched::migrating_drain::{always_leaves, keeps_data};
 
 use super::find;
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::vms::migrate::check_version;
 use crate::vms::power::check_stop_timeout;
 use crate::{Accepted, Basis, Failure, Intent, Result, Snapshot, perform, vm_name};

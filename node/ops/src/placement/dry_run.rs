@@ -3,12 +3,12 @@
 
 use holm_api::{Eviction, Explanation, PlannedPlacement};
 use holm_model::vm::OnNoHost;
-use holm_model::{Actor, Command, NodeId, Outcome, Proposal, Reply, State, VmId};
-use holm_node_base::host::clock;
+use holm_model::{Actor, Command, NodeId, Outcome, State, VmId};
 use holm_sched::reasons::Reasons;
 use holm_wording::Worded;
 
 use super::explain::{explanation, none_fits};
+use super::trial_state::state_after;
 use super::{convert, refusals};
 use crate::{Failure, Project, Result, admission, node_name, vm_name};
 
@@ -54,23 +54,6 @@ pub fn explain(
         explanation.summary = summary_of_batch(&explanation, first.spec.on_no_host);
     }
     Ok(explanation)
-}
-
-/// The state after the command, and its outcome.
-///
-/// # Errors
-/// The refusal that the command would get.
-pub fn state_after(state: &State, actor: Actor, command: Command) -> Result<(State, Outcome)> {
-    let mut after = state.clone();
-    let proposal = Proposal { key: None, seen: state.revision, actor, command };
-    match holm_model::apply_hypothetically(&mut after, clock::now(), proposal) {
-        Reply::Done(done) => Ok((after, done.outcome)),
-        Reply::Rejected(reason) => Err(reason.into()),
-        Reply::Duplicate(_) => Err(Failure::new(
-            holm_api::Code::Internal,
-            "a dry run without an idempotency key was treated as a duplicate",
-        )),
-    }
 }
 
 /// Describes what happens to a VM that fits nowhere.

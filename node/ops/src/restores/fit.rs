@@ -14,7 +14,6 @@ use holm_model::{Command, State, VmId, smbios, usb};
 use super::conflict::{Conflict, Conflicts};
 use super::request::Request;
 use crate::keypairs::read_ssh_key;
-use crate::placement::dry_run;
 use crate::vms::{create_here, guest, port_options, publish};
 use crate::{Failure, Intent, Result, admission, replication};
 
@@ -58,7 +57,7 @@ pub fn settings(
 pub fn rehearse(state: &State, intent: &Intent, command: Command) -> Result<(State, Outcome)> {
     let command = holm_sched::admission::admitted_at(command, state.revision);
     let (command, _) = admission::assess_dry_run(state, &intent.actor(), &intent.project, command)?;
-    dry_run::state_after(state, intent.actor(), command)
+    crate::placement::trial_state::state_after(state, intent.actor(), command)
 }
 
 struct Fit<'a> {

@@ -5,7 +5,7 @@ use holm_model::rollout::Rollout;
 use holm_model::{Command, Kind, State};
 
 use crate::cell_limit::{covers_rollout, sees_rollout};
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::{Failure, Intent, Project, Result};
 
 /// Finds a rollout by its number. `latest` is the newest one that the caller sees.

@@ -16,7 +16,7 @@ use holm_node_base::spare::fitness::{Needs, Storage};
 use holm_wording::Worded;
 
 use crate::nodes::setup;
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::{Failure, Intent, Result, vm_name};
 
 pub struct Place<'a> {

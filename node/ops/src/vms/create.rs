@@ -129,7 +129,7 @@ pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Sna
         run_blocking(move || dry_run::explain(&published.state, actor, &project, command, &ids, &names))
             .await??
     } else {
-        let (after, _) = dry_run::state_after(snapshot.state(), actor, command)?;
+        let (after, _) = crate::placement::trial_state::state_after(snapshot.state(), actor, command)?;
         let first = ids.iter().find_map(|id| after.cells.vms().get(id));
         let first = first.ok_or_else(|| Failure::new(Code::Internal, "the request would not create a VM"))?;
         preview(&after, &intent.project, first, app.raft.now())

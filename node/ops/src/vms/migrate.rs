@@ -19,7 +19,7 @@ use holm_node_base::app::App;
 
 use self::plan::Assessment;
 use super::disk_cost;
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::{
     Accepted, Basis, Failure, Intent, Project, Result, Snapshot, perform, require_feature, run_blocking,
 };

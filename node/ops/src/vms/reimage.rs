@@ -10,7 +10,7 @@ use holm_node_base::app::Shared;
 
 use super::{change, node_fit};
 use crate::admission::{Admitted, perform_admitted};
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::{Accepted, Basis, Intent, Result, images, perform};
 
 /// Begins the operation that replaces the root disk of a VM.

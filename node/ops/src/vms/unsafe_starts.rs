@@ -12,7 +12,7 @@ use holm_node_base::app::App;
 use holm_sched::admission::admitted_at;
 use holm_wording::Worded;
 
-use crate::placement::dry_run::state_after;
+use crate::placement::trial_state::state_after;
 use crate::{Basis, Build, Failure, Intent, READ_TIMEOUT, Result, perform};
 
 /// Refuses a command that would start such a VM.

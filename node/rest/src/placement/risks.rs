@@ -12,7 +12,7 @@ use holm_model::backups::covers;
 use holm_model::backups::volumes::{is_detached, of_item};
 use holm_model::{Kind, Outcome, State as Model, Timestamp, VmId};
 use holm_node_base::app::{App, Shared};
-use holm_node_ops::backups::volumes::find_detached;
+use holm_node_ops::backups::detached::find_detached;
 use holm_node_ops::{Accepted, Failure, Project, Result, Snapshot, risks, run_blocking};
 use holm_node_server::page::Page;
 use holm_node_server::{Answer, Change, Named, ProjectHeader, Query, Route, WriteHeaders, route};

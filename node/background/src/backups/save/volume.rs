@@ -12,7 +12,9 @@ use holm_restic::{Error, Repository};
 use holm_vmm::storage::Captured;
 use holm_wording::Worded;
 
-use super::{begin, chunk_sizes_of, defer, finish, full};
+use super::full;
+use super::item::{chunk_sizes_of, defer};
+use crate::backups::snapshot::{begin, finish};
 use crate::backups::turn::{Ending, Turn};
 
 pub async fn save(turn: &Turn, save: Save, item: Item, id: VolumeId) -> Ending {

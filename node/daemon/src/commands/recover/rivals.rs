@@ -2,18 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::time::Instant;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use holm_node_base::config::Config;
-use holm_raft::generation::Superseded;
 use holm_raft::generation::plan::Plan;
 use holm_raft::generation::rivals::{Choice, Rivalry};
 use holm_raft::generation::survey::{Member, Survey, SurveyResults, survey_at};
-use holm_raft::identity::Identity;
 
 use super::advice::{CommandLine, copies_in_doubt, names};
-use super::{Decision, PAUSE, RESTART_TIMEOUT};
+use super::decision::Decision;
 
 const COST: &str = "The changes that the other side has made since its recovery are lost, but its disks are kept. Afterwards, \
     `holm orphan list` shows the VMs and volumes that the chosen side does not have, and you can adopt them.";
@@ -120,25 +117,4 @@ pub fn follow(own: &Survey, other: &Survey, addr: &str) -> Result<Decision> {
     let before = format!("This node is giving up its own recovery for that of node `{}`.", other.name);
     let after = Some(format!("{COST}{}", copies_in_doubt(&other.replicated_vms)));
     Ok(Decision { settles: Some(rivalry), before, after, ..Decision::default() })
-}
-
-/// Shows the choice to the rival, and waits until this node's daemon follows the generation that the rival then opens.
-pub async fn yield_to_rival(rivalry: &Rivalry, data_dir: &Path) -> Result<Plan> {
-    rivalry.write(data_dir)?;
-    let begun = Instant::now();
-    while begun.elapsed() < RESTART_TIMEOUT {
-        let generation = Identity::load(data_dir)?.generation();
-        if generation != rivalry.own {
-            return Ok(Plan::follow(generation));
-        }
-        if let Some(superseded) = Superseded::remembered(data_dir)? {
-            bail!("{superseded}");
-        }
-        tokio::time::sleep(PAUSE).await;
-    }
-    Rivalry { choice: None, ..rivalry.clone() }.write(data_dir)?;
-    bail!(
-        "node `{}` has not taken over in time. Install this release there, and run `holmd recover --keep` on it",
-        rivalry.rival.name
-    )
 }
