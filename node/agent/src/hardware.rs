@@ -119,7 +119,7 @@ impl Executor {
         }
         volumes::record_detachment(&self.app, record).await?;
         // The wait for this change reads the record, so a loss must be recorded before the result.
-        if !record.root.is_missing && self.lacks_root_disk(state, record) {
+        if !record.root.is_missing && crate::lost_root::is_lost(&self.app, state, record) {
             file_report::report_now(&self.app).await;
         }
         let missing_volumes = self.harmless_losses(state, record, target.guest).await?;

@@ -23,6 +23,7 @@ pub mod images;
 pub mod jobs;
 mod lan_facts;
 pub mod load;
+mod lost_root;
 pub mod lvm_filter;
 pub mod migration;
 mod migration_facts;

@@ -4,15 +4,13 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use holm_model::command::{Command, ReportFiles};
 use holm_model::disk_faults::{has_root_disk, may_create_root_disk, root_missing};
 use holm_model::image::{Image, ImageKind};
 use holm_model::screen::Drive;
 use holm_model::vm::{ObservedState, TaskState, Vm, VmStatus};
 use holm_model::{Epoch, ImageId, State, VmId, limits};
 use holm_node_base::app::networks::Interfaces;
-use holm_node_base::app::storage::file_gib;
-use holm_node_base::consensus::propose::{PROPOSE_TIMEOUT, propose};
+use holm_node_base::consensus::propose::PROPOSE_TIMEOUT;
 use holm_node_base::diagnostics::error_chain::chain;
 use holm_node_base::lease::Status;
 use holm_raft::Published;
@@ -26,7 +24,7 @@ use super::hardware_interfaces::lack_note;
 use super::mirror::gate::{self, Use};
 use super::plan::{Report, needs_lease};
 use super::start_spec::{self, Boots};
-use super::{guest_hardware, images};
+use super::{guest_hardware, images, lost_root};
 
 /// How long a start waits for the replica to apply the entries that a just renewed lease requires.
 const CATCH_UP: Duration = Duration::from_secs(2);
@@ -67,9 +65,9 @@ impl Executor {
         if record.mirror.is_some() {
             self.until_copies_allow_start(record, epoch, retry).await?;
         }
-        let is_lost = self.lacks_root_disk(&published.state, record);
-        if is_lost && !record.root.is_missing {
-            self.report_lost_disk(vm).await?;
+        let is_lost = lost_root::is_lost(&self.app, &published.state, record);
+        if is_lost && !record.root.is_missing && !lost_root::record(&self.app, vm).await {
+            return Err(Failure::NotConfirmed);
         }
         if is_lost && !may_create_root_disk(&published.state, record) {
             self.app.storage.compare_files.notify_one();
@@ -106,36 +104,6 @@ impl Executor {
         } else {
             self.report_failed_start(vm, epoch, run, reason).await
         }
-    }
-
-    /// Whether the cluster records a root disk of which this node has no file. DRBD checks the files of a copy.
-    pub(super) fn lacks_root_disk(&self, state: &State, vm: &Vm) -> bool {
-        let storage = self.app.hypervisor.storage();
-        vm.mirror.is_none()
-            && has_root_disk(state, vm)
-            && matches!(file_gib(&storage, state, vm, vm.id.into()), Ok(None))
-    }
-
-    /// Records the loss of a root disk before the start fails or recreates it, so that every later request sees the loss.
-    async fn report_lost_disk(&self, vm: VmId) -> Result<(), Failure> {
-        let (published, node) = (self.app.raft.state(), self.app.raft.node_id());
-        let state = &published.state;
-        tracing::warn!(%vm, "the root disk of a VM is missing");
-        let Some(boot_id) = holm_vmm::host::boot_id().ok().filter(|_| state.has_trash()) else {
-            return Ok(());
-        };
-        let files = state.files.get(&node).cloned().unwrap_or_default();
-        let report = ReportFiles {
-            node,
-            boot_id,
-            seen: state.revision,
-            present: Vec::new(),
-            missing: vec![vm],
-            files,
-        };
-        propose(&self.app.raft, Command::ReportFiles(report)).await;
-        let published = self.app.raft.read(PROPOSE_TIMEOUT).await.map_err(|_| Failure::NotConfirmed)?;
-        published.state.vms.get(&vm).filter(|vm| vm.root.is_missing).map(drop).ok_or(Failure::NotConfirmed)
     }
 
     /// Waits until DRBD is ready for the guest. A new VM whose first copy cannot be made is given back after a while.

@@ -2,8 +2,8 @@
 
 use holm_testing::until_some;
 
-use super::Site;
 use super::site_loss::{assert_disk, new_node};
+use super::{Site, used};
 
 #[test]
 fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
@@ -35,6 +35,21 @@ fn empty_disk_does_not_displace_the_backup_of_the_lost_one() {
     assert_disk(&site, "db", &disk);
     let next = site.run_nightly();
     assert_eq!(site.backups("db"), [next, empty], "the restored disk continues its series");
+}
+
+#[test]
+fn rebuild_keeps_the_last_backup_of_a_disk_whose_loss_was_not_noticed() {
+    let Some(site) = Site::new(1) else { return };
+    site.use_schedule("--keep-last 1");
+    let (disk, real) = (site.write("db", 2 << 20, 100_000), site.run_nightly());
+    site.good("vm stop db --force");
+    std::fs::remove_file(site.disk("db")).unwrap();
+    site.good("vm rebuild db");
+    site.run_nightly();
+    assert_eq!([site.run_nightly(), real.clone()], site.backups("db")[..]);
+
+    site.good(&format!("backup restore {real} --replace-disk"));
+    assert!(used(&site.disk("db")) == disk);
 }
 
 #[test]

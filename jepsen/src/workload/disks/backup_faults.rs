@@ -113,8 +113,6 @@ impl Tester<'_> {
             BackupFault::RecreatedDisk => {
                 self.site.run("vm stop db").await?;
                 fs::remove_file(self.site.disk_file("db").await?)?;
-                // A rebuild counts as deliberate until the node has found the loss, which a start makes it do.
-                self.attempt("vm start db").await?;
                 self.site.run("vm rebuild db").await?;
                 self.disk += 1;
             }

@@ -11,6 +11,7 @@ use holm_vmm::storage::{self, Captured, Target};
 
 use super::context::{JobContext, JobError};
 use crate::images::Images;
+use crate::lost_root;
 
 /// Several clones can read one VM, but its guest can be paused for only one copy at a time.
 static CAPTURES: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
@@ -34,6 +35,12 @@ pub async fn rebuild(cx: &JobContext, images: &Images, job: &RebuildRoot) -> Res
     let (root, size_gib) = (DiskId::from(cx.vm.id), cx.vm.spec.size.disk_gib);
     let source = new_root(cx, images, root, job.image).await?;
     cx.until_off().await;
+    // A rebuild lets the backups of the former disk expire, unless that disk was lost.
+    let is_unrecorded =
+        !cx.is_committing() && !cx.vm.root.is_missing && lost_root::is_lost(&cx.app, cx.state(), &cx.vm);
+    if is_unrecorded && !lost_root::record(&cx.app, cx.vm.id).await {
+        return Err(JobError::Retry("the cluster has not recorded that the root disk is missing".to_owned()));
+    }
     let targets = (size_gib > 0).then_some(Target { disk: root, from: root, size_gib });
     cx.replace_disks(source, Vec::from_iter(targets)).await
 }
