@@ -342,7 +342,7 @@ fn a_move_to_a_host_whose_room_is_taken_by_vms_on_their_way_is_refused() {
 #[test]
 fn plans_of_many_moves_are_carried_out_a_few_at_a_time() {
     let (mut moved, mut together) = (0, 0);
-    for seed in 0..sweep(300) {
+    for seed in 0..sweep(900) {
         let mut cluster = movable_world(seed);
         for round in 0.. {
             assert!(round < 60, "seed {seed}: it does not end");
@@ -355,7 +355,7 @@ fn plans_of_many_moves_are_carried_out_a_few_at_a_time() {
             arrive(&mut cluster, &begun);
         }
     }
-    assert!(moved > sweep(30) && together > sweep(3), "{moved} moves, {together} times some together");
+    assert!(moved > sweep(50) && together > sweep(8), "{moved} moves, {together} times some together");
 }
 
 /// A random cluster in which no VM waits, and most may be moved.
@@ -386,7 +386,7 @@ fn movable_world(seed: u64) -> Cluster {
 #[test]
 fn plans_of_random_clusters_are_carried_out_and_come_to_an_end() {
     let mut moved = 0;
-    for seed in 0..sweep(400) {
+    for seed in 0..sweep(800) {
         let mut cluster = movable_world(seed);
         let mut last = None;
         for round in 0.. {
@@ -402,5 +402,5 @@ fn plans_of_random_clusters_are_carried_out_and_come_to_an_end() {
             last = Some(plan.after);
         }
     }
-    assert!(moved > sweep(40), "only {moved} moves");
+    assert!(moved > sweep(50), "only {moved} moves");
 }
