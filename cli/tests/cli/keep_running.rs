@@ -56,6 +56,7 @@ fn drain(left: Value, done: bool) -> Value {
     json!({
         "node": "n1", "node_id": 1, "node_up": true, "since": "2026-11-30T12:00:00.000Z", "stop_timeout_s": 60,
         "pinned": "keep", "done": done, "left": left, "dry_run": false, "revision": 40,
+        "switch_off": {"safe": done, "summary": "the advice", "obstacles": []},
     })
 }
 
@@ -110,12 +111,20 @@ async fn drain_waits_until_the_last_vm_has_left() {
     })
     .await;
     let (code, stdout, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
-    let of_older_daemon =
-        "warning: this release of holmd cannot tell whether the node may go off. Run `holm check` first\n";
-    assert_eq!((code, stderr.as_str()), (0, of_older_daemon));
+    assert_eq!((code, stderr.as_str()), (0, ""));
     assert!(stdout.starts_with("node n1 is drained after"), "{stdout}");
     assert!(stdout.contains("No VMs are running on it"), "{stdout}");
     drop(server);
+}
+
+#[tokio::test]
+async fn drain_fails_if_the_daemon_cannot_tell_whether_the_node_may_go_off() {
+    let mut finished = drain(json!([]), true);
+    finished["switch_off"] = Value::Null;
+    let (_server, endpoint) = cluster(move |_, _| Act::json(202, &finished)).await;
+    let (code, _, stderr) = run(&["--endpoint", &endpoint, "node", "drain", "n1"]).await;
+    assert_eq!(code, 1, "{stderr}");
+    assert!(stderr.contains("cannot tell whether the node may go off"), "{stderr}");
 }
 
 #[tokio::test]

@@ -50,13 +50,17 @@ pub async fn refuse_visible_device(app: &App, path: &str) -> Result<()> {
     let device = path.to_owned();
     let is_visible = run_blocking(move || {
         let root = Installation::any().root().to_owned();
-        Lvm::find(&root).is_some_and(|lvm| lvm.visibility().is_ok_and(|it| it.shows(&root, &device)))
+        Lvm::find(&root).map_or(Ok(false), |lvm| lvm.visibility().map(|it| it.shows(&root, &device)))
     });
-    if !is_visible.await? {
+    let node = &app.raft.identity().name;
+    let unknown = |error: lvm::Error| {
+        let detail = format!("cannot check whether LVM on node `{node}` can use {path}: {error}");
+        Failure::new(Code::WrongState, detail).hint("run `lvm config devices` there, and fix its error")
+    };
+    if !is_visible.await?.map_err(unknown)? {
         return Ok(());
     }
-    let detail =
-        format!("LVM on node `{}` can use {path}, and could damage its data", app.raft.identity().name);
+    let detail = format!("LVM on node `{node}` can use {path}, and could damage its data");
     let hint = format!("{}, and on each other node that has the device", lvm::advice(Some(path)));
     Err(Failure::new(Code::WrongState, detail).hint(hint))
 }

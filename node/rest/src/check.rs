@@ -14,6 +14,7 @@ use holm_api::Cell;
 use holm_api::check::{CheckReport, ProblemList};
 use holm_check::{Observations, evaluate};
 use holm_macros::documented;
+use holm_model::access::Creator;
 use holm_model::alerts::Readings;
 use holm_node_base::app::Shared;
 use holm_node_base::app::checks::Checks;
@@ -89,7 +90,7 @@ async fn list_problems(State(app): State<Shared>, caller: Caller) -> Result<Json
     run_blocking(move || {
         let mut all = visible_problems(&published.state, &project, &readings);
         // The top itself reads this list only for its rollouts.
-        if caller.name.starts_with("top/") {
+        if caller.name.starts_with(Creator::TOP_PREFIX) {
             all.iter_mut().for_each(|it| holm_node_base::health::excuse_for_rollout(it, &published.state));
         }
         Json(problems::list(all))

@@ -11,7 +11,7 @@ use crate::error::Error;
 use crate::output::record::drain::switch_off_warning;
 use crate::output::record::migrating_drain::{detail, hindrances, next, restarted_guests, staying_volumes};
 use crate::output::record::operation::progress;
-use crate::output::{Output, note, text, warn};
+use crate::output::{Output, note, text};
 use crate::progress::Progress;
 
 /// Shows a table on a terminal, and one line for each migration elsewhere.
@@ -67,16 +67,17 @@ pub fn finish(
     restarted: Option<String>,
 ) -> Result<(), Error> {
     let advice = drain.switch_off.as_ref();
-    let must_stay_on = switch_off_warning(advice);
+    let must_stay_on = match advice {
+        None => Some("this release of holmd cannot tell whether the node may go off".to_owned()),
+        Some(_) => switch_off_warning(advice),
+    };
     let hint = match (&restarted, &must_stay_on) {
         (Some(_), _) => "check these guests. `holm operation list` shows their migrations".to_owned(),
+        (None, Some(_)) if advice.is_none() => "the drain stays in effect. Run `holm check` first".to_owned(),
         (None, Some(_)) => {
             format!("the drain stays in effect. To check again, run `holm node show {}`", drain.node)
         }
         (None, None) => {
-            let unknown =
-                "this release of holmd cannot tell whether the node may go off. Run `holm check` first";
-            warn(advice.is_none().then(|| unknown.to_owned()).as_slice());
             let advice = advice.map(|advice| format!("\n{}", advice.summary)).unwrap_or_default();
             return cx.output.done(drain, &format!("{sentence}{advice}"));
         }

@@ -69,3 +69,19 @@ fn new_copies_and_shared_volumes_need_the_filter() {
     site.hosts[1].shell("holmd install-lvm-filter");
     site.good("volume create new --path /dev/disk/by-id/new");
 }
+
+#[test]
+fn shared_volume_is_refused_if_lvm_cannot_be_asked() {
+    let Some(publisher) = publisher("a host whose LVM fails") else { return };
+    let mut site = site(&publisher, 1);
+    site.hosts[0].stop();
+    install_lvm(&site.hosts[0], "");
+    site.hosts[0].shell("holmd install-lvm-filter");
+    site.hosts[0].start();
+    until_some("the node reports the filter", || {
+        (site.read("node show n1")?["capabilities"]["lvm_filter"] == "present").then_some(())
+    });
+
+    site.hosts[0].shell("ln -sf /bin/false sbin/lvm");
+    site.bad("volume create new --path /dev/disk/by-id/new", &["cannot check whether LVM"]);
+}
