@@ -7,15 +7,16 @@ use holm_api::replication::COPIES;
 use holm_api::{Availability, CreateVm, KeepCopy};
 use holm_model::access::AccessRole;
 use holm_model::mirror::Mirror;
-use holm_model::replication::{Transport, member_without_saved_blocks, transport, waiting_reason};
+use holm_model::replication::{Transport, transport, waiting_reason};
 use holm_model::reply::Kind;
+use holm_model::version::Feature;
 use holm_model::vm::{DiskLoss, Vm};
 use holm_model::{Command, NodeId, State, command};
 use holm_node_base::app::{App, Shared};
 use holm_wording::Worded;
 
 use super::admission::{Admitted, perform_admitted};
-use super::{Accepted, Basis, Failure, Intent, Result, node_name, perform, vm_name};
+use super::{Accepted, Basis, Failure, Intent, Result, node_name, perform, require_feature, vm_name};
 
 /// Checks the number of copies of a request, and the availability that the same request has.
 pub fn check_copies(copies: Option<u32>, availability: Option<Availability>) -> Result<()> {
@@ -83,14 +84,7 @@ pub async fn verify(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     intent.refuse_if_match()?;
     perform(&app.raft, intent, Basis::of(Kind::Vm, name), |state| {
         let vm = intent.project.find_vm(state, name)?;
-        if let Some(node) = vm.mirror.as_deref().and_then(|mirror| member_without_saved_blocks(state, mirror))
-        {
-            let detail = format!(
-                "node `{}` runs a release that would overwrite differing blocks without keeping them",
-                node.name
-            );
-            return Err(Failure::new(holm_api::Code::WrongState, detail).hint("upgrade that node first"));
-        }
+        require_feature(state, Feature::SavedBlocks, "a verification that keeps the differing blocks")?;
         Ok(Command::VerifyCopies(command::VerifyCopies { vm: vm.id }))
     })
     .await

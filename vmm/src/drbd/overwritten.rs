@@ -1,7 +1,8 @@
 //! Keeps the blocks that a verification has marked, before a resynchronisation overwrites them.
 //!
 //! DRBD marks a difference on both nodes, and repairs it at the next connection, even if the verification was interrupted. Nothing
-//! shows which copy is right, so a secondary connects only when it has stored its own version:
+//! shows which copy is right, so a secondary stores its own version before it is admitted again. After a power cut, both nodes
+//! connect without an admission, so `connect` stores it too:
 //!
 //! ```text
 //! overwritten/<disk>-<id>.blocks   a sparse file with each block at its offset in the disk

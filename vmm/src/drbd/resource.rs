@@ -40,6 +40,11 @@ impl Resource {
         self.begin()?.connect(&self.files, peer, discard)
     }
 
+    /// Saves a secondary's version of the blocks that a verification has marked.
+    pub fn keep_differing_blocks(&self) -> Result<(), Error> {
+        self.begin()?.keep_differing_blocks(&self.files)
+    }
+
     /// Drops the connection. A primary on either node then holds its I/O, unless its peer was `Inconsistent`.
     pub fn disconnect(&self) -> Result<(), Error> {
         self.begin()?.disconnect()

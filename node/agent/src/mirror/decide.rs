@@ -10,7 +10,7 @@ use holm_model::mirror::rule::Rules;
 use holm_model::mirror::status::{DiskState, Link, Observation};
 use holm_model::mirror::{Mirror, MirroredDisk, Stage};
 use holm_model::vm::{Vm, VmStatus};
-use holm_model::{DiskId, NodeId, State, Timestamp, VmId};
+use holm_model::{DiskId, NodeId, OperationId, State, Timestamp, VmId};
 use holm_vmm::drbd::{AttachedDisk, Observed};
 
 /// One action of a node.
@@ -30,6 +30,8 @@ pub enum Action {
     GrowDevice(DiskId),
     AllowTwoPrimaries(bool),
     SetRate(u64),
+    /// Save the blocks that this verification has marked, and report that.
+    SaveBlocks(OperationId),
 }
 
 /// The facts about this node that are neither in the state nor in DRBD.
@@ -268,6 +270,8 @@ impl MemberView<'_> {
             Some(Step::StartGuest) => self.step(&record, Local { guest: true, ..local }),
             step => step,
         };
+        let is_early = |step: &Step| matches!(step, Step::Propose(it) if matches!(it.change, Change::Admit(node, _) if self.mirror.unsaved_by(node).is_some()));
+        let step = step.filter(|step| !is_early(step));
         let proposed = if let Some(Step::Propose(command)) = step { Some(command.change) } else { None };
         if proposed == Some(Change::Drop(local.me)) && observed.has_attached_disk {
             return Some(Action::Detach);
@@ -323,6 +327,11 @@ impl MemberView<'_> {
         let rate = state.policy.replication.resync_rate_bytes_per_s;
         if observed.attachment.is_some() && !status.held && observed.resync_rate_bytes_per_s != rate {
             return Some(Action::SetRate(rate));
+        }
+        let ended = self.mirror.unsaved_by(self.own.node).filter(|id| self.mirror.operation != Some(*id));
+        if let Some(verification) = ended.filter(|_| observed.attachment.is_some() && !observed.is_verifying)
+        {
+            return Some(Action::SaveBlocks(verification));
         }
         let stored = observed.home.iter().flat_map(|home| &home.disks);
         let mut left = stored.filter(|(id, lineage)| {

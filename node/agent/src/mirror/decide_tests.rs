@@ -41,6 +41,7 @@ impl Case {
             is_established: true,
             is_offline: false,
             needs_repair: false,
+            unsaved_blocks: None,
             operation: None,
             verification: None,
             checked_at: Timestamp(0),

@@ -196,6 +196,7 @@ impl Memory {
                 self.is_connection_wanted = result.is_ok();
                 self.connecting.note(result.as_ref().err());
             }
+            Action::SaveBlocks(_) => self.connecting.note(result.as_ref().err()),
             Action::Seed | Action::Dissolve | Action::Step(Step::Attach) => {
                 self.attaching.note(result.as_ref().err())
             }

@@ -206,6 +206,10 @@ impl Task {
             Action::GrowDevice(disk) => self.drbd(move |it| it.grow_device(disk)).await,
             Action::AllowTwoPrimaries(on) => self.drbd(move |it| it.allow_two_primaries(on)).await,
             Action::SetRate(rate) => self.drbd(move |it| it.set_rate(rate)).await,
+            Action::SaveBlocks(verification) => {
+                self.drbd(Resource::keep_differing_blocks).await?;
+                self.report(MirrorReport::SavedBlocks(verification)).await
+            }
         }
     }
 

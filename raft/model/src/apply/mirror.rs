@@ -18,6 +18,7 @@ use crate::rules::replication::{check_new_member, check_verification, replacemen
 use crate::values::id::{DiskId, NodeId, VmId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -107,7 +108,7 @@ impl Cx<'_> {
                 }
             }
             Change::Admit(node, _) => {
-                require(node != NO_NODE && !mirror.is_seeding())?;
+                require(node != NO_NODE && !mirror.is_seeding() && mirror.unsaved_by(node).is_none())?;
                 advance(mirror, change)?;
                 mirror.disks.iter_mut().for_each(|disk| disk.stage = Stage::InUse);
             }
@@ -154,11 +155,18 @@ impl Cx<'_> {
             MirrorReport::LacksSnapshot(id) => {
                 mirror.snapshots.get_mut(id).ok_or(Reason::StaleReport)?.remove(&c.node);
             }
+            &MirrorReport::SavedBlocks(verification) => {
+                require(
+                    mirror.unsaved_by(c.node) == Some(verification) && mirror.operation != Some(verification),
+                )?;
+                mirror.unsaved_blocks = None;
+            }
             &MirrorReport::Verified { operation, differing_bytes } => {
                 require(mirror.operation == Some(operation) && mirror.record.owner == Some(c.node))?;
                 require(self.state.operations[&operation].work == Work::Mirror(MirrorWork::Verify))?;
                 mirror.verification = Some(Verification { at: self.at, differing_bytes });
                 mirror.needs_repair = differing_bytes > 0;
+                mirror.unsaved_blocks.take_if(|_| differing_bytes == 0);
                 if mirror.needs_repair {
                     self.event(
                         Kind::Vm,
@@ -205,6 +213,10 @@ impl Cx<'_> {
         check_verification(self.state, &vm).map_err(wrong_state)?;
         let mut mirror = vm.mirror.as_deref().cloned().ok_or(Reason::StaleReport)?;
         let operation = self.begin_mirror_operation(&vm, &mut mirror, MirrorWork::Verify);
+        // An interrupted verification also leaves marks, so this cannot wait for the result.
+        let peer = mirror.record.owner.and_then(|owner| mirror.other_than(owner));
+        mirror.unsaved_blocks =
+            peer.filter(|_| self.supports(Feature::SavedBlocks)).map(|it| (it.node, operation));
         self.put_mirror(vm, mirror);
         Ok(Outcome::Operation(operation))
     }

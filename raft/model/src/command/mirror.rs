@@ -51,6 +51,8 @@ pub enum MirrorReport {
     LacksSnapshot(SnapshotId),
     /// The owner has compared all blocks.
     Verified { operation: OperationId, differing_bytes: u64 },
+    /// The node has saved its version of all blocks that this verification has marked.
+    SavedBlocks(OperationId),
 }
 
 /// The leader's choice of a node for a copy that is missing or dropped.

@@ -7,7 +7,7 @@ use crate::records::access::AccessMode;
 use crate::records::disk_snapshot::Snapshot;
 use crate::records::mirror::Mirror;
 use crate::records::mirror::record::{CopyState, Member};
-use crate::records::node::{Node, version_number};
+use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
 use crate::rules::feasible::{compute_status, shortage_of_space};
 use crate::rules::names::qualified_name;
@@ -15,7 +15,6 @@ use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{NodeId, Timestamp};
 use crate::values::message::Message;
-use crate::values::version::Feature;
 
 /// The way in which DRBD's packets travel between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -145,15 +144,6 @@ pub fn check_verification(state: &State, vm: &Vm) -> Result<(), Message> {
         && vm.status != VmStatus::Deleting
         && mirror.members().all(|member| state.is_copy_available(mirror, member));
     if is_ready { Ok(()) } else { Err(codes::verification_needs_both(&name)) }
-}
-
-/// A member whose release would overwrite its differing blocks without keeping them. No verification begins until it is upgraded.
-pub fn member_without_saved_blocks<'a>(state: &'a State, mirror: &Mirror) -> Option<&'a Node> {
-    let is_earlier = |node: &&Node| {
-        node.report.as_ref().is_some_and(|report| version_number(&report.version) < version_number("0.8.0"))
-    };
-    let mut members = mirror.members().filter_map(|member| state.nodes.get(&member.node));
-    members.find(is_earlier).filter(|_| !state.supports(Feature::KeptDisks))
 }
 
 /// When the schedule next compares the copies of `vm`.

@@ -8,7 +8,7 @@ use holm_model::vm::VmPolicies;
 use holm_model::*;
 
 use super::cells::{check, state_under};
-use super::{networks, uuid, vm, vm_actions};
+use super::{committed, entry, networks, uuid, vm, vm_actions};
 
 const NODE: NodeId = NodeId(1);
 const PEER: NodeId = NodeId(2);
@@ -127,6 +127,7 @@ fn mirror() -> Mirror {
         is_established: true,
         is_offline: true,
         needs_repair: true,
+        unsaved_blocks: None,
         operation: Some(OperationId(uuid(100))),
         verification: Some(Verification { at: Timestamp(8), differing_bytes: 4096 }),
         checked_at: Timestamp(8),
@@ -165,4 +166,20 @@ fn snapshot_with_a_mirror_is_read_and_written_unchanged() {
         state.operations.insert(operation.id, operation);
     }
     check("snapshot-mirrors.mp", &state);
+}
+
+#[test]
+fn saved_blocks_need_version_11_and_are_written_unchanged() {
+    let verification = OperationId(uuid(100));
+    let command = report(MirrorReport::SavedBlocks(verification));
+    assert_eq!(command.needs_version(), 11);
+    let bytes = entry(command).encode();
+    assert_eq!(committed("entry-ReportMirror-saved-blocks.mp", &bytes), bytes);
+
+    let mut state = snapshot::decode(include_bytes!("../golden/snapshot-mirrors.mp")).unwrap();
+    let id = *state.vms.keys().next().unwrap();
+    state.vms.get_mut(&id).unwrap().mirror.as_mut().unwrap().unsaved_blocks = Some((PEER, verification));
+    let bytes = snapshot::encode(&state);
+    assert_eq!(snapshot::decode(&bytes).unwrap(), state);
+    assert_eq!(committed("snapshot-unsaved-blocks.mp", &bytes), bytes);
 }

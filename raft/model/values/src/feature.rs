@@ -148,6 +148,7 @@ features! {
     IncompleteVms = 11, // A restored or copied VM stays off if it lacks a part, or has the identity of its original.
     KeptTrash = 11, // An item of the trash keeps its time and its snapshots.
     DetachedBackups = 11, // A schedule saves detached volumes.
+    SavedBlocks = 11, // After a verification, a copy is repaired only when its node has saved the blocks that differ.
     RiskExtent = 11, // An accepted risk lapses when more data would be lost.
     RivalRecoveries = 11, // A node detects a second recovery of the same generation.
     HostDefaults = 11, // A top without VMs no longer simulates, which an earlier release would report as a fault.

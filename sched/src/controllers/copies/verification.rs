@@ -3,6 +3,7 @@
 
 use holm_model::command::{Command, VerifyCopies};
 use holm_model::mirror::Mirror;
+use holm_model::version::Feature;
 use holm_model::vm::Vm;
 use holm_model::{NodeId, State, replication};
 
@@ -22,7 +23,7 @@ pub fn due(state: &State, mirrors: &[(&Vm, &Mirror)], facts: &Facts) -> Vec<Comm
     for (vm, mirror) in due {
         let nodes = || mirror.members().map(|member| member.node);
         if nodes().all(|node| !busy.contains(&node) && is_in_service(state, node))
-            && replication::member_without_saved_blocks(state, mirror).is_none()
+            && state.supports(Feature::SavedBlocks)
         {
             busy.extend(nodes());
             commands.push(Command::VerifyCopies(VerifyCopies { vm: vm.id }));

@@ -55,6 +55,7 @@ impl Cx<'_> {
             is_established: false,
             is_offline: false,
             needs_repair: false,
+            unsaved_blocks: None,
             operation: None,
             verification: None,
             checked_at: self.at,

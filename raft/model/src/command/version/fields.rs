@@ -1,9 +1,9 @@
 //! The features of the fields that were added to a command after it was introduced. The order of the lines has no effect.
 
 use crate::command::{
-    AdoptionChange, BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MoveStep,
-    NewPort, NewRepository, PeopleChange, RebootDecision, RebootReport, RolloutChange, SignIn, SiteChange,
-    SiteReport, SiteRestoreChange, TopLinkChange, TurnEnd,
+    AdoptionChange, BackupChange, BackupReport, CellVmReport, Command, CreateVm, FleetChange, MirrorReport,
+    MoveStep, NewPort, NewRepository, PeopleChange, RebootDecision, RebootReport, RolloutChange, SignIn,
+    SiteChange, SiteReport, SiteRestoreChange, TopLinkChange, TurnEnd,
 };
 use crate::records::access::{AccessRole, needs_people};
 use crate::records::cell_vm::MovePhase;
@@ -58,6 +58,9 @@ impl Needs {
                 self.add(Feature::HostUpdates, matches!(c.report, RebootReport::Update { .. }))
             }
             Command::ChangeBackups(change) => self.backups(change),
+            Command::ReportMirror(c) => {
+                self.add(Feature::SavedBlocks, matches!(c.report, MirrorReport::SavedBlocks(_)))
+            }
             Command::ChangeRisks(change) => self.add(Feature::RiskExtent, change.has_extent()),
             Command::ChangeFleet(change) => self.fleet(change),
             Command::ChangeAlerts(c) => {

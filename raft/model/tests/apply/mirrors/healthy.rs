@@ -43,6 +43,14 @@ fn change_of_member(state: &State, vm: &Vm, mirror: &Mirror) -> Option<Command> 
     let mut working = mirror.members().filter(|member| {
         is_up(state, member.node) && !mirror.problems.contains_key(&member.node) && !mirror.record.in_doubt
     });
+    if let Some((node, verification)) = mirror.unsaved_blocks
+        && mirror.operation != Some(verification)
+        && mirror.has_member(node)
+        && is_up(state, node)
+    {
+        let report = MirrorReport::SavedBlocks(verification);
+        return Some(Command::ReportMirror(ReportMirror { vm: vm.id, node, report }));
+    }
     if !mirror.is_seeding() {
         let node = working.find(|member| member.attachment.is_none())?.node;
         return Some(change(vm, node, MirrorChange::Planned(Change::Report(node, Some(attachment)))));

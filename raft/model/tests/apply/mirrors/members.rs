@@ -109,6 +109,23 @@ fn differences_are_repaired_by_a_resynchronisation() {
 }
 
 #[test]
+fn copy_is_admitted_after_a_verification_only_when_it_has_saved_its_blocks() {
+    for has_finished in [true, false] {
+        let mut site = Site::protected();
+        site.done(Command::VerifyCopies(VerifyCopies { vm: DB }));
+        let operation = site.mirror().operation.unwrap();
+        if has_finished {
+            site.report(A, MirrorReport::Verified { operation, differing_bytes: 4096 });
+        }
+        site.done(site.planned(A, Change::Drop(B)));
+        let admit = Change::Admit(B, holm_model::mirror::record::Ticket(1));
+        assert!(site.send(site.planned(A, admit)).is_err());
+        site.report(B, MirrorReport::SavedBlocks(operation));
+        site.done(site.planned(A, admit));
+    }
+}
+
+#[test]
 fn interrupted_verification_stays_due() {
     let mut site = Site::protected();
     site.now = site.now.after_ms(30 * 24 * HOUR_MS);
