@@ -121,6 +121,38 @@ fn schedule_saves_and_expires_a_detached_volume_on_another_node() {
 }
 
 #[test]
+fn restored_volume_and_its_original_have_their_own_backups() {
+    let returns: [&[&str]; 3] = [
+        &["vm delete db", "backup restore db", "vm detach db db-data"],
+        &["backup restore db --name other", "vm detach db data", "vm detach other other-data"],
+        &[
+            "vm delete db",
+            "volume delete data --delete-data",
+            "backup restore db",
+            "vm detach db data",
+            "trash restore data --name old",
+        ],
+    ];
+    for lines in returns {
+        let Some(site) = cluster(1) else { return };
+        detached(&site, "db", "data", 1);
+        for line in ["vm attach db data", "backup create db"].iter().chain(lines) {
+            site.good(line);
+        }
+        let volumes = site.list("volume list");
+        let marked = Vec::from_iter(volumes.iter().map(|it| it["name"].as_str().unwrap()).zip(2..));
+        assert_eq!(marked.len(), 2, "{lines:?}");
+        marked.iter().for_each(|(name, mark)| write(&site, name, *mark));
+        site.good("backup schedule create nightly --at 02:00 --no-drills --keep-last 1");
+        run(&site, "nightly");
+        for (name, mark) in marked {
+            site.good(&format!("backup restore volume:{name} --name copy{mark}"));
+            assert_eq!(mark_in(&file(&site, &format!("copy{mark}"))), mark, "{name} after {lines:?}");
+        }
+    }
+}
+
+#[test]
 fn name_of_a_deleted_volume_does_not_stand_for_outdated_data() {
     let Some(site) = cluster(1) else { return };
     detached(&site, "db", "data", 1);

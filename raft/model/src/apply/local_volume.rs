@@ -60,6 +60,7 @@ impl Cx<'_> {
         (volume.file.problem, volume.file.image) = (None, None);
         volume.file.confirmed_gib = volume.file.confirmed_gib.max(1);
         self.put_local_volume(volume, Disk { nodes: vec![node], ..disk });
+        self.separate_series(id);
         Ok(())
     }
 
@@ -152,6 +153,8 @@ impl Cx<'_> {
         self.charge_project(project, c.size_gib);
         self.put_local_volume(volume, disk);
         self.event(Kind::Volume, c.id, &c.name, "created", "");
+        // A volume from the trash has its earlier id, and with that its series.
+        self.separate_series(c.id);
     }
 
     fn put_local_volume(&mut self, volume: Volume, disk: Disk) {

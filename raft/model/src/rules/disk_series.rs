@@ -51,7 +51,8 @@ pub(crate) fn continued_by(state: &State, backup: &Backup, vm: &Vm) -> Vec<Optio
         false if state.supports(Feature::BackupDates) => time_of(other) > time_of(backup),
         false => other.content.taken_at > backup.content.taken_at,
     };
-    let own = state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm));
+    let own =
+        state.vault.catalog.values().filter(|it| is_backup_of(state, it, vm) || it.content.volume.is_some());
     let later: BTreeSet<DiskId> = own.filter(is_later).flat_map(in_backup).collect();
     in_backup(backup).into_iter().map(|series| Some(series).filter(|it| !later.contains(it))).collect()
 }

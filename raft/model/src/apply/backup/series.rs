@@ -8,7 +8,8 @@ use crate::apply::context::Cx;
 use crate::records::backup::{Backup, Retirement, Series};
 use crate::records::operation::Operation;
 use crate::records::vm::{Restore, Vm};
-use crate::rules::backups::is_backup_of;
+use crate::records::volume::Volume;
+use crate::rules::backups::{is_backup_of, newest};
 use crate::rules::disk_series::{continued_by, in_backup, lost_root, of_disk, of_root_image};
 use crate::rules::lost_disks::{awaits_restore, is_of_new_disk};
 use crate::values::id::{DiskId, VmId, VolumeId};
@@ -105,10 +106,32 @@ impl Cx<'_> {
                 (None, _) => {}
             }
         }
+        vm.spec.volumes.iter().for_each(|id| self.separate_series(*id));
         if ends_loss {
             self.end_loss(vm.id);
         }
         self.drop_unused_series();
+    }
+
+    /// Two volumes with data must not share a series, or the backups of one would replace those of the other. It stays with the
+    /// volume that was saved last.
+    pub(in crate::apply) fn separate_series(&mut self, id: VolumeId) {
+        let (state, series) = (&*self.state, of_disk(self.state, id.into()));
+        let shares =
+            |it: &&Volume| !it.is_lost() && !it.file.is_deleting && of_disk(state, it.id.into()) == series;
+        let mut volumes = Vec::from_iter(state.volumes.values().filter(shares));
+        if volumes.len() < 2 || !self.supports(Feature::DetachedBackups) {
+            return;
+        }
+        let last =
+            newest(state, state.vault.catalog.values().filter(|it| it.content.series.contains(&series)));
+        let is_saved = |it: &Volume| {
+            last.is_some_and(|last| last.content.chunk_bytes.contains_key(&DiskId::from(it.id)))
+        };
+        volumes.sort_by_key(|it| (!is_saved(it), it.created_at));
+        for other in Vec::from_iter(volumes[1..].iter().map(|it| it.id)) {
+            self.begin_series(other.into(), true);
+        }
     }
 
     /// A deleted VM with backups keeps its series, because it can return from the trash.
