@@ -48,7 +48,7 @@ pub struct Recovery {
     /// with its data if its node fails. This needs DRBD on both nodes [default: 1].
     #[arg(long, value_name = "N", value_parser = super::value::whole::<u32>)]
     pub copies: Option<u32>,
-    /// Whether the VM can lose its root disk when it moves to another node [default: refuse].
+    /// Whether the VM can get a new root disk after it has lost its own [default: refuse].
     #[arg(long, value_enum, value_name = "WHAT")]
     pub disk_loss: Option<DiskLoss>,
     /// When to restart the VM after it stops by itself [default: on-failure].

@@ -218,6 +218,43 @@ fn copy_without_a_seed_stays_off_while_its_original_exists() {
 }
 
 #[test]
+fn backup_keeps_the_reasons_for_which_its_vm_stays_off() {
+    let Some(site) = site(1) else { return };
+    run(&site, &["security-group create tills", "network create front --subnet 10.71.0.0/24"]);
+    create(&site, "open --security-group tills --publish 18080:80");
+    create(&site, "alone --network front");
+    create(&site, "till --no-seed");
+    run(&site, &["vm delete open", "vm delete alone", "security-group delete tills", "network delete front"]);
+    site.good("vm clone till twin --off");
+    for (vm, cause) in [("open", "lacks a security group"), ("alone", "lacks the network")] {
+        assert_holds(&site, &format!("trash restore {vm}"), vm, cause);
+        run(&site, &[&format!("backup create {vm}"), &format!("vm delete {vm}")]);
+        assert_holds(&site, &format!("backup restore {vm}"), vm, cause);
+    }
+    run(&site, &["security-group create tills", "vm set open --security-group tills", "vm start open"]);
+
+    run(&site, &["backup create twin", "vm delete twin", "backup restore twin"]);
+    site.bad("vm start twin", &["while VM till exists"]);
+}
+
+#[test]
+fn restore_of_all_does_not_pass_over_the_newer_disk_of_a_node_that_has_returned() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n3");
+    site.good("backup create db");
+    write(&site, "db", b"late");
+    lose_n3(&site);
+    run(&site, &["vm evacuate db --confirm-node-off", "dev up"]);
+    until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
+    let restore = format!("trash restore {}", site.list("trash list")[0]["id"].as_str().unwrap());
+    for line in ["vm start db", "backup restore --all"] {
+        site.bad(line, &["`holm vm delete db`", &restore, "`holm backup restore "]);
+    }
+    run(&site, &["vm delete db", &restore]);
+    assert_eq!(read(&site, "db"), *b"late");
+}
+
+#[test]
 fn copy_that_takes_the_name_finds_its_own_backup() {
     let Some(site) = site(1) else { return };
     create(&site, "db --publish 18080:80");

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use holm_model::vm::GuestProfile;
+use holm_model::vm::{GuestProfile, MissingPart};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -124,6 +124,19 @@ pub struct VmBackup {
     /// The extra specs that the VM took from its flavor. Earlier releases did not record them.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub extra_specs: BTreeMap<String, String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hold: Option<Box<BackupHold>>,
+}
+
+/// The reasons for which the VM had to stay off. They also apply after a restore.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BackupHold {
+    pub missing: Vec<MissingPart>,
+    /// The networks on which its interface lacked a security group.
+    pub unfiltered_networks: Vec<String>,
+    /// The VMs whose identity it had.
+    pub originals: Vec<Uuid>,
 }
 
 /// A local volume in a backup.

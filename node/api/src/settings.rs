@@ -94,6 +94,7 @@ impl Settings {
             excluded_volumes: _,
             other_excluded_serials: _,
             has_shifted_interfaces: _,
+            hold: _,
         } = backup;
         let settings = Self::of_request(&backup.request())
             .with(Setting::ImageDigest, images.iter().map(|image| &image.sha256))

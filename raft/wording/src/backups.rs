@@ -162,6 +162,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "The VM was backed up to files. Stop it if it runs, and give their folder to `holm vm restore \
          FOLDER --replace-disk --name {vm}{project|project option}`",
     ),
+    (
+        "advice_left_disk",
+        "Its node has returned, so the trash has its latest root disk for a limited time. To use that, run `holm vm delete {vm}` and \
+         `holm trash restore {item}`. {otherwise}",
+    ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),
     (
         "advice_excluded_volume",

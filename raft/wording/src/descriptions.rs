@@ -60,7 +60,11 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("its_deleted_volume", "a volume that was deleted"),
     ("its_image_file", "the file of image {image}, which it boots from"),
     ("its_volume_data", "the data of its volume {volume}"),
-    ("advice_attach_network", "Create the network again, and run `holm vm interface attach {vm} {network}`"),
+    (
+        "advice_attach_network",
+        "Create the network again. To get the VM's addresses and published ports back too, delete the VM, and restore a backup \
+         from before it lacked the network. For a new interface, run `holm vm interface attach {vm} {network}`",
+    ),
     (
         "advice_attach_interface",
         "Choose a network, and run `holm vm interface attach {vm} NETWORK --mac {mac}`",
@@ -69,7 +73,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "advice_set_security_groups",
         "Give all its groups to `holm vm interface set {vm} {network} --security-group GROUP`",
     ),
-    ("advice_server_group", "An existing VM cannot join a server group"),
+    (
+        "advice_server_group",
+        "Only a new VM can join a group, so create the group, delete the VM, and restore a backup from before it lacked the group",
+    ),
     ("advice_attach_volume", "Make the volume available, and run `holm vm attach {vm} {volume}`"),
     (
         "advice_attach_deleted_volume",

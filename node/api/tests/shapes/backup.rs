@@ -47,6 +47,7 @@ pub fn record() -> VmBackup {
         protected: false,
         copies: None,
         has_shifted_interfaces: false,
+        hold: None,
         readiness: None,
         screen: false,
         metadata: Default::default(),

@@ -93,7 +93,11 @@ fn result(site: &SiteRestore, end: &SiteEnd) -> api::OperationResult {
     let done = format!("Holm restored {}", counted(restored.len() - volumes, volumes));
     let (code, argument, message) = match end {
         SiteEnd::Finished { awaiting } if awaiting.is_empty() => {
-            ("succeeded", None, format!("{done}. No other VM or volume awaits its data"))
+            let rest = match site.vms.values().filter(|it| it.state == SiteVmState::Skipped).count() {
+                0 => ". No other VM or volume awaits its data".to_owned(),
+                skipped => format!(", and skipped {skipped}. The warnings have the reasons"),
+            };
+            ("succeeded", None, done + &rest)
         }
         SiteEnd::Finished { awaiting } => {
             let names = awaiting

@@ -15,12 +15,16 @@ use crate::vms::unsafe_starts::refuse_hold;
 
 pub fn of_new_vm(state: &State, request: &Request, project: &str, id: VmId, fitted: &Fitted) -> Hold {
     let CreateVm { networks, no_seed, .. } = &request.record.vm;
+    let earlier = request.record.hold.as_deref().cloned().unwrap_or_default();
+    let unfiltered =
+        earlier.unfiltered_networks.iter().filter_map(|name| state.find_usable_network(project, name));
     let missing = fitted.conflicts.iter().filter_map(|conflict| {
         let name = conflict.value.clone();
         match conflict.setting {
             Setting::Network => {
                 let saved = networks.iter().flatten().find(|port| port.network == name)?;
-                let is_filtered = saved.security_groups.as_ref().is_some_and(|groups| !groups.is_empty());
+                let is_filtered = saved.security_groups.as_ref().is_some_and(|groups| !groups.is_empty())
+                    || earlier.unfiltered_networks.contains(&name);
                 Some(MissingPart::Network { name, is_filtered })
             }
             Setting::Group => Some(MissingPart::ServerGroup),
@@ -31,7 +35,10 @@ pub fn of_new_vm(state: &State, request: &Request, project: &str, id: VmId, fitt
         }
     });
     Hold {
-        missing: missing.collect(),
+        missing: missing
+            .chain(earlier.missing.iter().cloned())
+            .chain(unfiltered.map(|it| MissingPart::SecurityGroup(it.id)))
+            .collect(),
         originals: if *no_seed { originals(state, request, id) } else { Vec::new() },
     }
 }
@@ -43,17 +50,20 @@ pub fn in_place(state: &State, request: &Request, vm: &Vm, awaited: &BeginRestor
         saved.iter().filter_map(|one| Some(state.volume_for_restore(vm, one, &saved)?.id)).collect();
     let volumes = state.local_volumes_of(vm).map(|(volume, _)| volume);
     let empty = volumes.filter(|it| it.file.lacks_data && !it.no_backup && !filled.contains(&it.id));
-    let takes_identity = vm.spec.has_no_seed && !is_own && request.restores_root();
-    Hold {
-        missing: empty.map(|it| MissingPart::VolumeData(it.id)).collect(),
-        originals: if takes_identity { originals(state, request, vm.id) } else { Vec::new() },
-    }
+    let originals = match vm.spec.has_no_seed && request.restores_root() {
+        true if is_own => saved_originals(request),
+        true => originals(state, request, vm.id),
+        false => Vec::new(),
+    };
+    Hold { missing: empty.map(|it| MissingPart::VolumeData(it.id)).collect(), originals }
 }
 
 fn originals(state: &State, request: &Request, id: VmId) -> Vec<VmId> {
-    let source = VmId(request.record.id);
-    let inherited = state.vms.get(&source).map(|vm| vm.recovery.hold.originals.as_slice());
-    holds::originals_of(state, id, source, inherited.unwrap_or_default())
+    holds::originals_of(state, id, VmId(request.record.id), &saved_originals(request))
+}
+
+fn saved_originals(request: &Request) -> Vec<VmId> {
+    request.record.hold.iter().flat_map(|it| &it.originals).copied().map(VmId).collect()
 }
 
 /// The hold for the record of the restore of a VM with these `images`. A cluster that cannot store one needs `off`.

@@ -70,7 +70,7 @@ pub fn protection_warning(vm: &Vm) -> Option<String> {
         && !vm.spec.policies.is_replicated;
     (vm.metadata.protected && loses_disk).then(|| {
         format!(
-            "VM `{}` is protected, but its disk loss is `recreate`. It still loses its root disk when it moves to another node",
+            "VM `{}` is protected, but its disk loss is `recreate`. It still loses its root disk if its node fails",
             vm.name
         )
     })

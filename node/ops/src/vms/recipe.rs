@@ -1,12 +1,13 @@
 //! Translates the description of a VM into the form that backups and moves between cells carry, with names in place of ids.
 
+use holm_api::backup::BackupHold;
 use holm_api::{BackupImage, BackupVolume, CreateVm, Port, SetSnapshotSchedule, VmBackup, backup};
 use holm_model::description::VmDescription;
 use holm_model::disk_snapshot::ScheduleSettings;
 use holm_model::guest::GuestSeed;
 use holm_model::image::Image;
 use holm_model::port::PortOptions;
-use holm_model::vm::{Vm, VmMetadata, VmPolicies, VmSpec};
+use holm_model::vm::{Hold, MissingPart, Vm, VmMetadata, VmPolicies, VmSpec};
 use holm_model::{ImageId, State, limits};
 
 use super::restore::to_api_origin;
@@ -30,8 +31,7 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         is_on,
         // A restore knows this from the disk in the backup.
         has_booted: _,
-        // A restore finds its own obstacles.
-        hold: _,
+        hold,
         // They follow below, with their names.
         excluded_volumes: _,
     } = state.describe(vm);
@@ -106,7 +106,28 @@ pub fn recipe(state: &State, project: &Project, vm: &Vm, now: holm_model::Timest
         smbios: spec.smbios.map(|identity| *identity),
         limits: spec.limits.map(|limits| *limits),
         one_socket: spec.has_one_socket,
+        hold: saved_hold(state, hold),
     }
+}
+
+fn saved_hold(state: &State, Hold { missing, originals }: Hold) -> Option<Box<BackupHold>> {
+    let mut saved =
+        BackupHold { originals: originals.iter().map(|id| id.0).collect(), ..BackupHold::default() };
+    for part in missing {
+        match part {
+            MissingPart::SecurityGroup(id) => {
+                saved.unfiltered_networks.extend(state.networks.get(&id).map(|it| it.name.clone()));
+            }
+            MissingPart::VolumeData(id) => {
+                let empty = state.volumes.get(&id).filter(|it| it.file.lacks_data);
+                saved.missing.extend(empty.map(|it| MissingPart::Volume(it.name.clone())));
+            }
+            // A restore looks for the file again.
+            MissingPart::Image(_) => {}
+            other => saved.missing.push(other),
+        }
+    }
+    (saved != BackupHold::default()).then(|| Box::new(saved))
 }
 
 /// Whether an interface of `vm` has security groups, bandwidth limits or extra addresses.

@@ -2,6 +2,7 @@
 
 use crate::records::backup::{Backup, SiteEnd};
 use crate::records::operation::OperationState;
+use crate::records::trash::{Cause, Stage, TrashItem};
 use crate::records::vm::{DiskLoss, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, choice_of};
 use crate::rules::backups::{is_backup_of, newest, newest_of_each};
@@ -104,13 +105,31 @@ pub fn stays_empty(state: &State, vm: &Vm) -> bool {
     is_empty(state, vm) && (!vm.waits() || vm.power.want == WantPower::Off)
 }
 
+/// The root disk that `vm` has lost, if its node has returned with it. No backup is newer.
+pub fn left_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
+    let loss = state.vault.lost.get(&vm.id).filter(|_| state.supports(Feature::AwaitedLosses))?;
+    let is_own = |item: &&TrashItem| {
+        (item.cause, item.stage) == (Cause::Left, Stage::Stored)
+            && item.keeps
+            && item.since >= loss.at
+            && item.root().is_some()
+            && item.vm.as_ref().is_some_and(|it| it.id == vm.id)
+    };
+    state.trash.values().filter(is_own).max_by_key(|item| item.began)
+}
+
 /// Describes the loss that `vm` has had, with the ways out. None if it awaits no data.
 pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     state.vault.lost.get(&vm.id).filter(|loss| loss.had_data && vm.status != VmStatus::Deleting)?;
     let name = qualified_name(&vm.project, &vm.name);
     Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
         Some((operation, _)) => codes::lost_vm_restoring(&name, &operation.id),
-        None if stays_empty(state, vm) => codes::lost_vm_empty(&name, &advice(state, vm)),
+        None if stays_empty(state, vm) => {
+            let backup = advice(state, vm);
+            let left = left_disk(state, vm)
+                .map(|item| codes::advice_left_disk(&name, &item.id.to_string(), &backup));
+            codes::lost_vm_empty(&name, &left.unwrap_or(backup))
+        }
         None => codes::lost_vm_new_disk(&name, &advice(state, vm)),
     })
 }

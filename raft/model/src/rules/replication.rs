@@ -5,7 +5,6 @@ mod protection;
 pub use self::protection::{Protection, ProtectionState, protection, waiting_reason};
 use crate::records::access::AccessMode;
 use crate::records::disk_snapshot::Snapshot;
-use crate::records::mirror::Mirror;
 use crate::records::mirror::record::{CopyState, Member};
 use crate::records::node::Node;
 use crate::records::vm::{Vm, VmStatus};
