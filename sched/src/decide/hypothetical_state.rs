@@ -134,7 +134,7 @@ fn first_mirror(state: &State, node: NodeId) -> Mirror {
         is_established: false,
         is_offline: false,
         needs_repair: false,
-        unsaved_blocks: None,
+        unsaved_blocks: BTreeMap::new(),
         operation: None,
         verification: None,
         checked_at: Timestamp::default(),

@@ -270,9 +270,9 @@ impl MemberView<'_> {
             Some(Step::StartGuest) => self.step(&record, Local { guest: true, ..local }),
             step => step,
         };
-        let is_early = |step: &Step| matches!(step, Step::Propose(it) if matches!(it.change, Change::Admit(node, _) if self.mirror.unsaved_by(node).is_some()));
-        let step = step.filter(|step| !is_early(step));
         let proposed = if let Some(Step::Propose(command)) = step { Some(command.change) } else { None };
+        let is_early = matches!(proposed, Some(Change::Admit(node, _)) if self.mirror.unsaved_blocks.contains_key(&node));
+        let step = step.filter(|_| !is_early);
         if proposed == Some(Change::Drop(local.me)) && observed.has_attached_disk {
             return Some(Action::Detach);
         }
@@ -328,9 +328,10 @@ impl MemberView<'_> {
         if observed.attachment.is_some() && !status.held && observed.resync_rate_bytes_per_s != rate {
             return Some(Action::SetRate(rate));
         }
-        let ended = self.mirror.unsaved_by(self.own.node).filter(|id| self.mirror.operation != Some(*id));
-        if let Some(verification) = ended.filter(|_| observed.attachment.is_some() && !observed.is_verifying)
-        {
+        let ended =
+            self.mirror.unsaved_blocks.get(&self.own.node).filter(|id| self.mirror.operation != Some(**id));
+        let can_save = !status.primary && observed.attachment.is_some() && !observed.is_verifying;
+        if let Some(verification) = ended.copied().filter(|_| can_save) {
             return Some(Action::SaveBlocks(verification));
         }
         let stored = observed.home.iter().flat_map(|home| &home.disks);

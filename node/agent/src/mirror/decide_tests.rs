@@ -41,7 +41,7 @@ impl Case {
             is_established: true,
             is_offline: false,
             needs_repair: false,
-            unsaved_blocks: None,
+            unsaved_blocks: [].into(),
             operation: None,
             verification: None,
             checked_at: Timestamp(0),

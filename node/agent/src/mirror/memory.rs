@@ -41,6 +41,7 @@ pub struct Memory {
     observing: Failures,
     attaching: Failures,
     connecting: Failures,
+    saving: Failures,
     last: Option<Action>,
     repeats: Pace,
     /// A failing disk or link lets these actions succeed, and undoes them soon afterwards.
@@ -94,6 +95,7 @@ impl Memory {
             observing: Failures::default(),
             attaching: Failures::default(),
             connecting: Failures::default(),
+            saving: Failures::default(),
             last: None,
             repeats: Pace::default(),
             attaches: Pace::default(),
@@ -127,6 +129,9 @@ impl Memory {
             (self.attaches, self.admissions, self.attaching) = Default::default();
         }
         self.observing.note(None);
+        if status.primary || mirror.is_none_or(|it| !it.unsaved_blocks.contains_key(&local.me)) {
+            self.saving.note(None);
+        }
         let peer = mirror.and_then(|mirror| Some((mirror, mirror.other_than(local.me)?.node)));
         let is_expected = peer.is_some_and(|(mirror, node)| {
             state.nodes.get(&node).is_some_and(|it| it.up && it.fence.is_none())
@@ -196,7 +201,7 @@ impl Memory {
                 self.is_connection_wanted = result.is_ok();
                 self.connecting.note(result.as_ref().err());
             }
-            Action::SaveBlocks(_) => self.connecting.note(result.as_ref().err()),
+            Action::SaveBlocks(_) => self.saving.note(result.as_ref().err()),
             Action::Seed | Action::Dissolve | Action::Step(Step::Attach) => {
                 self.attaching.note(result.as_ref().err())
             }
@@ -251,7 +256,12 @@ impl Memory {
         let unreached = self.unreached.filter(|(since, _)| now - *since >= CONNECT_LIMIT * 2).map(|(_, remote)| {
             format!("DRBD cannot connect to the other node at {remote}. Check the link and the firewalls between the nodes")
         });
-        self.attaching.lasting().filter(|_| is_serving(observed)).or(self.connecting.lasting()).or(unreached)
+        self.attaching
+            .lasting()
+            .filter(|_| is_serving(observed))
+            .or(self.saving.lasting())
+            .or(self.connecting.lasting())
+            .or(unreached)
     }
 }
 

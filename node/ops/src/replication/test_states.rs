@@ -74,7 +74,7 @@ pub fn with_copies(states: [CopyState; 2]) -> State {
         is_established: true,
         is_offline: false,
         needs_repair: false,
-        unsaved_blocks: None,
+        unsaved_blocks: [].into(),
         operation: None,
         verification: None,
         checked_at: Timestamp(0),

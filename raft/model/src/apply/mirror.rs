@@ -108,8 +108,12 @@ impl Cx<'_> {
                 }
             }
             Change::Admit(node, _) => {
-                require(node != NO_NODE && !mirror.is_seeding() && mirror.unsaved_by(node).is_none())?;
+                require(
+                    node != NO_NODE && !mirror.is_seeding() && !mirror.unsaved_blocks.contains_key(&node),
+                )?;
                 advance(mirror, change)?;
+                // The resynchronisation clears the marks of both.
+                mirror.unsaved_blocks.clear();
                 mirror.disks.iter_mut().for_each(|disk| disk.stage = Stage::InUse);
             }
             Change::Confirm => {
@@ -157,16 +161,16 @@ impl Cx<'_> {
             }
             &MirrorReport::SavedBlocks(verification) => {
                 require(
-                    mirror.unsaved_by(c.node) == Some(verification) && mirror.operation != Some(verification),
+                    mirror.unsaved_blocks.remove(&c.node) == Some(verification)
+                        && mirror.operation != Some(verification),
                 )?;
-                mirror.unsaved_blocks = None;
             }
             &MirrorReport::Verified { operation, differing_bytes } => {
                 require(mirror.operation == Some(operation) && mirror.record.owner == Some(c.node))?;
                 require(self.state.operations[&operation].work == Work::Mirror(MirrorWork::Verify))?;
                 mirror.verification = Some(Verification { at: self.at, differing_bytes });
                 mirror.needs_repair = differing_bytes > 0;
-                mirror.unsaved_blocks.take_if(|_| differing_bytes == 0);
+                mirror.unsaved_blocks.retain(|_, _| differing_bytes > 0);
                 if mirror.needs_repair {
                     self.event(
                         Kind::Vm,
@@ -214,9 +218,9 @@ impl Cx<'_> {
         let mut mirror = vm.mirror.as_deref().cloned().ok_or(Reason::StaleReport)?;
         let operation = self.begin_mirror_operation(&vm, &mut mirror, MirrorWork::Verify);
         // An interrupted verification also leaves marks, so this cannot wait for the result.
-        let peer = mirror.record.owner.and_then(|owner| mirror.other_than(owner));
-        mirror.unsaved_blocks =
-            peer.filter(|_| self.supports(Feature::SavedBlocks)).map(|it| (it.node, operation));
+        if self.supports(Feature::SavedBlocks) {
+            mirror.unsaved_blocks = mirror.members().map(|it| (it.node, operation)).collect();
+        }
         self.put_mirror(vm, mirror);
         Ok(Outcome::Operation(operation))
     }

@@ -50,9 +50,10 @@ pub struct Mirror {
     pub is_offline: bool,
     /// Whether a verification has found differences, which the next resynchronisation repairs.
     pub needs_repair: bool,
-    /// The member that has yet to save the blocks which this verification may mark. It needs `Feature::SavedBlocks`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub unsaved_blocks: Option<(NodeId, OperationId)>,
+    /// The members that have yet to save the blocks which a verification may mark. They are not admitted until then, because that
+    /// would overwrite the blocks. It needs `Feature::SavedBlocks`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub unsaved_blocks: BTreeMap<NodeId, OperationId>,
     /// The running resynchronisation or verification. It does not block actions, so it is not the VM's `operation`.
     pub operation: Option<OperationId>,
     pub verification: Option<Verification>,
@@ -116,11 +117,6 @@ pub enum MirrorWork {
 }
 
 impl Mirror {
-    /// The verification whose blocks `node` must save. Until then it is not admitted, because that would overwrite them.
-    pub fn unsaved_by(&self, node: NodeId) -> Option<OperationId> {
-        self.unsaved_blocks.filter(|(member, _)| *member == node).map(|(_, verification)| verification)
-    }
-
     pub fn port(&self) -> u16 {
         FIRST_PORT + self.slot
     }

@@ -127,7 +127,7 @@ fn mirror() -> Mirror {
         is_established: true,
         is_offline: true,
         needs_repair: true,
-        unsaved_blocks: None,
+        unsaved_blocks: [].into(),
         operation: Some(OperationId(uuid(100))),
         verification: Some(Verification { at: Timestamp(8), differing_bytes: 4096 }),
         checked_at: Timestamp(8),
@@ -178,7 +178,8 @@ fn saved_blocks_need_version_11_and_are_written_unchanged() {
 
     let mut state = snapshot::decode(include_bytes!("../golden/snapshot-mirrors.mp")).unwrap();
     let id = *state.vms.keys().next().unwrap();
-    state.vms.get_mut(&id).unwrap().mirror.as_mut().unwrap().unsaved_blocks = Some((PEER, verification));
+    state.vms.get_mut(&id).unwrap().mirror.as_mut().unwrap().unsaved_blocks = [(PEER, verification)].into();
+    state.vault.lost.insert(id, backup::Loss { revision: Revision(5), ..Default::default() });
     let bytes = snapshot::encode(&state);
     assert_eq!(snapshot::decode(&bytes).unwrap(), state);
     assert_eq!(committed("snapshot-unsaved-blocks.mp", &bytes), bytes);

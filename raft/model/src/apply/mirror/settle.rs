@@ -55,7 +55,7 @@ impl Cx<'_> {
             is_established: false,
             is_offline: false,
             needs_repair: false,
-            unsaved_blocks: None,
+            unsaved_blocks: BTreeMap::new(),
             operation: None,
             verification: None,
             checked_at: self.at,

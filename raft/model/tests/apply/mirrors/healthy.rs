@@ -43,11 +43,13 @@ fn change_of_member(state: &State, vm: &Vm, mirror: &Mirror) -> Option<Command> 
     let mut working = mirror.members().filter(|member| {
         is_up(state, member.node) && !mirror.problems.contains_key(&member.node) && !mirror.record.in_doubt
     });
-    if let Some((node, verification)) = mirror.unsaved_blocks
-        && mirror.operation != Some(verification)
-        && mirror.has_member(node)
-        && is_up(state, node)
-    {
+    let can_save = |(node, verification): &(&NodeId, &OperationId)| {
+        mirror.operation != Some(**verification)
+            && mirror.record.owner != Some(**node)
+            && mirror.has_member(**node)
+            && is_up(state, **node)
+    };
+    if let Some((&node, &verification)) = mirror.unsaved_blocks.iter().find(can_save) {
         let report = MirrorReport::SavedBlocks(verification);
         return Some(Command::ReportMirror(ReportMirror { vm: vm.id, node, report }));
     }

@@ -121,7 +121,9 @@ fn copy_is_admitted_after_a_verification_only_when_it_has_saved_its_blocks() {
         let admit = Change::Admit(B, holm_model::mirror::record::Ticket(1));
         assert!(site.send(site.planned(A, admit)).is_err());
         site.report(B, MirrorReport::SavedBlocks(operation));
+        assert!(site.mirror().unsaved_blocks.contains_key(&A), "the owner can become the secondary");
         site.done(site.planned(A, admit));
+        assert!(site.mirror().unsaved_blocks.is_empty());
     }
 }
 
