@@ -247,7 +247,7 @@ fn restore_of_all_does_not_pass_over_the_newer_disk_of_a_node_that_has_returned(
     run(&site, &["vm evacuate db --confirm-node-off", "dev up"]);
     until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
     let restore = format!("trash restore {}", site.list("trash list")[0]["id"].as_str().unwrap());
-    for line in ["vm start db", "backup restore --all"] {
+    for line in ["vm start db", "backup restore --all", "backup restore db"] {
         site.bad(line, &["`holm vm delete db`", &restore, "`holm backup restore "]);
     }
     run(&site, &["vm delete db", &restore]);

@@ -154,6 +154,22 @@ fn detached_volumes_return_with_the_site() {
 }
 
 #[test]
+fn restore_of_all_fails_if_a_vm_returns_with_older_data_of_a_volume() {
+    let Some(mut site) = Site::new(1) else { return };
+    site.use_directory();
+    site.good("backup create --all");
+    detached(&site, "db", "data", 1);
+    for line in ["vm attach db data", "backup create db", "vm detach db data", "backup create volume:data"] {
+        site.good(line);
+    }
+    site.good("dev down");
+    site.good("backup recover @/nas --to @/state");
+    let _node = new_node(&mut site);
+    site.good("node remove n1 --confirm-node-off");
+    site.bad("backup restore --all", &["has returned with older data", "--name data-newer"]);
+}
+
+#[test]
 fn earlier_versions_restore_the_site_after_everything_was_deleted() {
     let Some(minio) = Minio::start("earlier_versions_restore_the_site_after_everything_was_deleted") else {
         return;

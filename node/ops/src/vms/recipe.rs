@@ -118,12 +118,8 @@ fn saved_hold(state: &State, Hold { missing, originals }: Hold) -> Option<Box<Ba
             MissingPart::SecurityGroup(id) => {
                 saved.unfiltered_networks.extend(state.networks.get(&id).map(|it| it.name.clone()));
             }
-            MissingPart::VolumeData(id) => {
-                let empty = state.volumes.get(&id).filter(|it| it.file.lacks_data);
-                saved.missing.extend(empty.map(|it| MissingPart::Volume(it.name.clone())));
-            }
-            // A restore looks for the file again.
-            MissingPart::Image(_) => {}
+            // A restore looks for the file again, and a VM gets no backup while it lacks the data of a volume.
+            MissingPart::Image(_) | MissingPart::VolumeData(_) => {}
             other => saved.missing.push(other),
         }
     }

@@ -107,15 +107,15 @@ pub fn stays_empty(state: &State, vm: &Vm) -> bool {
 
 /// The root disk that `vm` has lost, if its node has returned with it. No backup is newer.
 pub fn left_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
-    let loss = state.vault.lost.get(&vm.id).filter(|_| state.supports(Feature::AwaitedLosses))?;
+    let lost = state.vault.lost.get(&vm.id)?.revision?;
     let is_own = |item: &&TrashItem| {
         (item.cause, item.stage) == (Cause::Left, Stage::Stored)
             && item.keeps
-            && item.since >= loss.at
+            && item.began == lost
             && item.root().is_some()
             && item.vm.as_ref().is_some_and(|it| it.id == vm.id)
     };
-    state.trash.values().filter(is_own).max_by_key(|item| item.began)
+    state.trash.values().find(is_own)
 }
 
 /// Describes the loss that `vm` has had, with the ways out. None if it awaits no data.

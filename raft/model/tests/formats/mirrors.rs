@@ -179,7 +179,7 @@ fn saved_blocks_need_version_11_and_are_written_unchanged() {
     let mut state = snapshot::decode(include_bytes!("../golden/snapshot-mirrors.mp")).unwrap();
     let id = *state.vms.keys().next().unwrap();
     state.vms.get_mut(&id).unwrap().mirror.as_mut().unwrap().unsaved_blocks = [(PEER, verification)].into();
-    state.vault.lost.insert(id, backup::Loss { revision: Revision(5), ..Default::default() });
+    state.vault.lost.insert(id, backup::Loss { revision: Some(Revision(5)), ..Default::default() });
     let bytes = snapshot::encode(&state);
     assert_eq!(snapshot::decode(&bytes).unwrap(), state);
     assert_eq!(committed("snapshot-unsaved-blocks.mp", &bytes), bytes);

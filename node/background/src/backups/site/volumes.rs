@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
 use holm_api::backups::RestoreBackup;
-use holm_model::backup::{Backup, SiteRestore, SiteVm, SiteVmState, VOLUME_PREFIX};
+use holm_model::backup::{Backup, SavedVolume, SiteRestore, SiteVm, SiteVmState, VOLUME_PREFIX};
 use holm_model::backups::volumes::{
     best, is_vacant, needs_backup, node_of, position_in, restore_in, vm_with, was_used,
 };
@@ -38,10 +38,17 @@ pub fn all(state: &State, site: &SiteRestore) -> Vec<SiteVm> {
 /// A VM's newest backup can be from before the volume was detached, and then brings back older data.
 fn outdated(state: &State, site: &SiteRestore, volume: &Volume, backups: &[&Backup]) -> Option<SiteVm> {
     let vm = vm_with(state, volume).filter(|_| !volume.no_backup)?;
-    site.vms.values().find(|it| it.vm == Some(vm.id) && it.state == SiteVmState::Restored)?;
-    let own =
-        backups.iter().copied().filter(|it| it.damage.is_none() && position_in(state, volume, it).is_some());
-    let id = newest(state, own).filter(|it| it.content.volume.is_some())?.short_id();
+    let restored = site.vms.values().find(|it| it.vm == Some(vm.id) && it.state == SiteVmState::Restored)?;
+    let source = state.vault.catalog.get(&restored.backup?)?;
+    // Older data begins a new series.
+    let has_earlier_series =
+        |it: &SavedVolume| it.serial == volume.serial() && source.content.series.contains(&it.series);
+    let is_own = |it: &Backup| {
+        position_in(state, volume, it).is_some()
+            || it.content.volume.as_deref().is_some_and(has_earlier_series)
+    };
+    let own = backups.iter().copied().filter(|it| it.damage.is_none() && is_own(it));
+    let id = newest(state, own.chain([source])).filter(|it| it.content.volume.is_some())?.short_id();
     let cause = format!(
         "VM {} has returned with older data for it. To get the newer data, run `holm backup restore {id} --name {}-newer`",
         vm.name, volume.name

@@ -6,7 +6,7 @@ use std::time::Duration;
 use holm_api::{Code, VmBackup, backup};
 use holm_model::actions::{self, VmAction};
 use holm_model::image::ImageKind;
-use holm_model::vm::Vm;
+use holm_model::vm::{MissingPart, Vm};
 use holm_model::{DiskId, Epoch, State as Model, VmId, lost_disks};
 use holm_node_base::app::{App, chain};
 use holm_vmm::hypervisor;
@@ -66,7 +66,11 @@ impl Source {
         saved.spec.volumes.retain(|id| wanted == Volumes::All || is_included(id));
         actions::check(state, VmAction::Backup, &saved)?;
         // After a failed restore, an empty backup would become the VM's newest one.
-        if lost_disks::is_empty(state, record) {
+        let is_blank = |part: &MissingPart| {
+            let MissingPart::VolumeData(id) = part else { return false };
+            state.local_volumes_of(record).any(|(it, _)| it.id == *id && it.file.lacks_data)
+        };
+        if lost_disks::is_empty(state, record) || record.recovery.hold.missing.iter().any(is_blank) {
             lost::check_has_data(state, record)?;
         }
         let image = state.images.get(&record.spec.image);

@@ -31,7 +31,8 @@ impl Cx<'_> {
         let had_data =
             had_root && vm.spec.size.disk_gib > 0 || self.state.local_volumes_of(vm).next().is_some();
         let first = self.state.vault.lost.get(&vm.id).filter(|loss| loss.had_data).cloned();
-        let loss = first.unwrap_or(Loss { at: self.at, had_data, ..Loss::default() });
+        let revision = self.supports(Feature::AwaitedLosses).then_some(self.revision);
+        let loss = first.unwrap_or(Loss { at: self.at, had_data, revision, ..Loss::default() });
         self.state.vault.lost.insert(vm.id, Loss { has_new_disk: false, ..loss });
         self.begin_series(vm.id.into(), false);
     }

@@ -128,6 +128,7 @@ impl Cx<'_> {
         (volume.file.confirmed_gib, volume.file.lacks_data) = (size_gib, false);
         self.keep_serial(id, &saved.serial);
         self.state.vault.series.insert(id.into(), Series { id: saved.series, is_restored: true });
+        self.separate_series(id);
         self.event(Kind::Volume, id, name, "restored", "");
         Ok(())
     }

@@ -22,6 +22,9 @@ pub struct Loss {
     pub has_new_disk: bool,
     /// The [series](crate::disk_series) that began after the loss. Their backups do not contain the lost data.
     pub new_series: BTreeSet<DiskId>,
+    /// The entry that recorded the loss. It needs `Feature::AwaitedLosses`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<Revision>,
 }
 
 /// The restore of every VM that is lost or missing.

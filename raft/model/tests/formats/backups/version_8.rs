@@ -98,10 +98,16 @@ fn snapshot_with_a_lost_vm_is_read_and_written_unchanged() {
     let cluster = crate::samples().into_iter().take(1).chain([networks::disk_image(), vm_actions::create()]);
     let mut state = state_under(9, cluster);
     let (id, at) = (*state.vms.keys().next().unwrap(), Timestamp(5));
-    state
-        .vault
-        .lost
-        .insert(id, Loss { at, had_data: true, has_new_disk: true, new_series: [DiskId(uuid(204))].into() });
+    state.vault.lost.insert(
+        id,
+        Loss {
+            revision: None,
+            at,
+            had_data: true,
+            has_new_disk: true,
+            new_series: [DiskId(uuid(204))].into(),
+        },
+    );
     let site = SiteRestore {
         id: OPERATION,
         actor: "admin".into(),
