@@ -2,8 +2,6 @@
 //! VMs have left, it restarts the ones that cannot migrate, and stops the ones that stay. The controller remembers nothing, so a
 //! drain continues under the next leader, and a cancelled one simply ends.
 
-use std::collections::BTreeSet;
-
 use holm_model::command::{BeginMigration, Command, StopForDrain, VacateVms};
 use holm_model::node::{Drain as Request, Node};
 use holm_model::reboot_guests::{halted, halting_node};
@@ -20,6 +18,9 @@ pub const MOVES_AT_ONCE: usize = 4;
 /// Most VMs of one node that are shut down at the same time.
 pub const STOPS_AT_ONCE: usize = 8;
 
+/// The leader learns of a silence this much later at most.
+const FACTS_LAG_MS: u64 = 1000;
+
 /// Empties nodes.
 #[derive(Clone, Copy, Debug)]
 pub struct Drain;
@@ -31,13 +32,13 @@ impl Controller for Drain {
 
     fn decide(&self, state: &State, facts: &Facts) -> Vec<Command> {
         let Some(leadership) = state.leadership else { return Vec::new() };
-        let (leadership, withheld) = (leadership.revision, doubtful(facts));
+        let leadership = leadership.revision;
         let mut commands = Vec::from_iter(stop_for_reboot(state, leadership));
         for node in state.nodes.values().filter(|node| node.up) {
             let Some(request) = node.drain.filter(|request| !is_done(state, node, *request)) else {
                 continue;
             };
-            commands.extend(next(state, leadership, node, request, &withheld));
+            commands.extend(next(state, leadership, node, request, facts));
             // Restarts take capacity, so those of the next node need a new decision.
             if commands.iter().any(|command| matches!(command, Command::VacateVms(_))) {
                 break;
@@ -56,13 +57,8 @@ fn stop_for_reboot(state: &State, leadership: Revision) -> Option<Command> {
 }
 
 /// The next commands of a drain. VMs are not queued ahead, because a VM refuses most actions while it migrates.
-fn next(
-    state: &State,
-    leadership: Revision,
-    node: &Node,
-    request: Request,
-    withheld: &BTreeSet<NodeId>,
-) -> Vec<Command> {
+fn next(state: &State, leadership: Revision, node: &Node, request: Request, facts: &Facts) -> Vec<Command> {
+    let withheld = doubtful(facts);
     let migrations = state.migrations();
     let outgoing = migrations.iter().filter(|(operation, of)| of.from == node.id && !operation.is_committing);
     if outgoing.count() >= state.policy.migrations_per_node as usize {
@@ -71,9 +67,14 @@ fn next(
     let (mut to_restart, mut to_stop, mut is_migrating) = (Vec::new(), Vec::new(), false);
     for departure in migrating_drain::plan(state, node, request) {
         match departure.step {
-            Step::Migrates { is_live, .. } => {
+            Step::Migrates { is_live, to } => {
                 // Only the plan may stop a guest, even if a stopped VM is started before this command is applied.
                 let stops_guest = !is_live && departure.vm.power.want == WantPower::On;
+                if stops_guest
+                    && (withheld.contains(&to) || !has_outlived_attempts(state, facts, departure.vm, to))
+                {
+                    return Vec::new();
+                }
                 let request = migrating_drain::request(migrating_drain::options(request), stops_guest);
                 let (vm, leadership) = (departure.vm.id, Some(leadership));
                 return vec![Command::BeginMigration(BeginMigration {
@@ -103,6 +104,15 @@ fn next(
         })
     });
     restart.into_iter().chain(stop(leadership, to_stop)).collect()
+}
+
+/// Whether the leader has heard `node` since the last migration of `vm` ended. The death of that node may be why it failed.
+fn has_outlived_attempts(state: &State, facts: &Facts, vm: &Vm, node: NodeId) -> bool {
+    let attempts = state.operations.values().filter(|it| it.vm() == Some(vm.id) && it.migration().is_some());
+    let ended = attempts.filter_map(|it| Some(it.end.as_ref()?.at)).max();
+    ended
+        .zip(facts.silent_ms.get(&node))
+        .is_none_or(|(at, silent_ms)| facts.now.since_ms(at) > silent_ms + FACTS_LAG_MS)
 }
 
 /// The VMs that may restart now, at most [`MOVES_AT_ONCE`], and with each the rest of its group.

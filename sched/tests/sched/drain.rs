@@ -112,6 +112,23 @@ fn failover_vm_migrates_cold_to_another_cpu() {
 }
 
 #[test]
+fn guest_is_not_stopped_for_a_destination_that_has_been_silent_since_the_failure() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vm = cluster.failover_on(1, SMALL_VM);
+    cluster.cordon(3, "test");
+    cluster.drain(1, DrainPinned::Stop);
+    cluster.control();
+    let (operation, reason) = (cluster.record(vm).operation.unwrap(), "the link broke".into());
+    let failure = holm_model::command::FailMigration { operation, reason, restart: false };
+    cluster.done(holm_model::Command::FailMigration(failure));
+    for (after_ms, silent_ms, expected) in [(10, 20, None), (1200, 1210, None), (1500, 100, Some(false))] {
+        let (now, silent_ms) = (cluster.now.after_ms(after_ms), [(holm_model::NodeId(2), silent_ms)].into());
+        cluster.control_with(&holm_sched::controllers::Facts { now, silent_ms, ..Default::default() });
+        assert_eq!(is_live(&cluster, vm), expected, "after {after_ms} ms");
+    }
+}
+
+#[test]
 fn vm_stays_after_a_live_and_a_cold_attempt_until_the_next_request() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vm = cluster.failover_on(1, SMALL_VM);
