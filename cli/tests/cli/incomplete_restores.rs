@@ -238,17 +238,26 @@ fn backup_keeps_the_reasons_for_which_its_vm_stays_off() {
 }
 
 #[test]
-fn restore_of_all_does_not_pass_over_the_newer_disk_of_a_node_that_has_returned() {
+fn latest_disk_on_a_node_that_has_returned_is_neither_deleted_nor_passed_over() {
     let Some(site) = site(3) else { return };
     create(&site, "db --node n3");
-    site.good("backup create db");
+    fs::create_dir(site.path("files")).unwrap();
+    run(&site, &["backup create db", "vm backup db --to @/files"]);
     write(&site, "db", b"late");
     lose_n3(&site);
     run(&site, &["vm evacuate db --confirm-node-off", "dev up"]);
     until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
     let restore = format!("trash restore {}", site.list("trash list")[0]["id"].as_str().unwrap());
-    for line in ["vm start db", "backup restore --all", "backup restore db"] {
-        site.bad(line, &["`holm vm delete db`", &restore, "`holm backup restore "]);
+    site.run("trash empty");
+    assert!(site.list("trash list")[0]["expires_at"].is_null());
+    for line in [
+        "vm start db",
+        "backup restore --all",
+        "backup restore db",
+        "vm restore @/files/db",
+        "trash restore db",
+    ] {
+        site.bad(line, &["`holm vm delete db`", &restore]);
     }
     run(&site, &["vm delete db", &restore]);
     assert_eq!(read(&site, "db"), *b"late");

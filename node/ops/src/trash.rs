@@ -197,6 +197,9 @@ pub async fn restore(
     }
     let build = |state: &State| {
         let item = find(state, &intent.caller, &intent.project, name, !body.replace_disk)?;
+        // Only a VM with a node can take disks, so the usual advice would not help.
+        let vm = item.vm.as_ref().and_then(|vm| state.vms.get(&vm.id)).filter(|_| body.name.is_none());
+        vm.map_or(Ok(()), |vm| crate::vms::lost::check_has_no_left_disk(state, vm))?;
         check_snapshots(state, item, body)?;
         let image = |image: &String| {
             images::find_for_vm(state, in_project.project.name(), "image", image).map(|it| it.id)

@@ -164,8 +164,8 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "advice_left_disk",
-        "Its node has returned, so the trash has its latest root disk for a limited time. To use that, run `holm vm delete {vm}` and \
-         `holm trash restore {item}`. {otherwise}",
+        "Its node has returned, so the trash has its latest root disk. To use that, run `holm vm delete {vm}` and `holm trash restore \
+         {item}`. To restore an older backup instead, first keep the disk as another VM with `holm trash restore {item} --name NAME`",
     ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),
     (

@@ -7,7 +7,7 @@ use holm_api::backups::{BackupChoiceQuery, BackupListQuery};
 use holm_model::backup::{Backup, Retirement};
 use holm_model::backups::{known_time, lineage, newest, restored_from};
 use holm_model::disk_series::{in_backup, is_displaced, is_last_of_disk, of_disk, retirement};
-use holm_model::lost_disks::{self, is_of_new_disk};
+use holm_model::lost_disks::is_of_new_disk;
 use holm_model::vm::Vm;
 use holm_model::{State, codes};
 use holm_wording::Worded;
@@ -35,11 +35,6 @@ pub fn choose<'a>(
     let Some(chosen) = best(state, vm, candidates, query.salvage) else {
         return Ok((by_id(state, project, word, query.repository.as_deref())?, Vec::new()));
     };
-    if let Some(loss) =
-        vm.and_then(|vm| lost_disks::left_disk(state, vm).and(lost_disks::describe(state, vm)))
-    {
-        return Err(Failure::new(Code::WrongState, loss.worded()).hint("to use a backup, give its id"));
-    }
     let mut warnings = passed_over(state, chosen, candidates);
     warnings.extend(of_namesakes(state, chosen, candidates));
     if let Some(vm) = vm

@@ -12,6 +12,7 @@ use crate::{Failure, Result};
 
 pub fn plan(state: &State, request: &Request, vm: &Vm, notes: &mut Vec<String>) -> Result<RestoreRequest> {
     let (Request { record, options, .. }, name) = (request, &vm.name);
+    crate::vms::lost::check_has_no_left_disk(state, vm)?;
     let is_own = target::is_backup_of(state, vm, record);
     let is_empty = lost_disks::is_empty(state, vm) || lost_disks::needs_node(state, vm);
     let is_namesake =

@@ -125,10 +125,8 @@ pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
         Some((operation, _)) => codes::lost_vm_restoring(&name, &operation.id),
         None if stays_empty(state, vm) => {
-            let backup = advice(state, vm);
-            let left = left_disk(state, vm)
-                .map(|item| codes::advice_left_disk(&name, &item.id.to_string(), &backup));
-            codes::lost_vm_empty(&name, &left.unwrap_or(backup))
+            let left = left_disk(state, vm).map(|item| codes::advice_left_disk(&name, &item.id.to_string()));
+            codes::lost_vm_empty(&name, &left.unwrap_or_else(|| advice(state, vm)))
         }
         None => codes::lost_vm_new_disk(&name, &advice(state, vm)),
     })

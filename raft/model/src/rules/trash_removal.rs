@@ -80,7 +80,14 @@ impl State {
 }
 
 fn is_missing(state: &State, disk: &TrashedDisk) -> bool {
-    state.vms.get(&VmId(disk.id.0)).is_some_and(|vm| vm.root.is_missing)
+    let vm = VmId(disk.id.0);
+    // A loss from before version 11 has no revision.
+    state
+        .vault
+        .lost
+        .get(&vm)
+        .is_some_and(|loss| loss.revision.is_some() && loss.had_data && !loss.has_new_disk)
+        || state.vms.get(&vm).is_some_and(|vm| vm.root.is_missing)
         || state
             .volumes
             .get(&VolumeId(disk.id.0))
