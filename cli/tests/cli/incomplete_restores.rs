@@ -238,6 +238,28 @@ fn backup_keeps_the_reasons_for_which_its_vm_stays_off() {
 }
 
 #[test]
+fn complete_backup_stays_while_its_vm_lacks_a_part() {
+    let Some(site) = site(1) else { return };
+    run(
+        &site,
+        &[
+            "network create front --subnet 10.71.0.0/24",
+            "backup schedule create nightly --at 02:00 --no-drills --keep-last 1",
+        ],
+    );
+    create(&site, "till --network front");
+    let back_up = || {
+        site.good("backup schedule run nightly");
+        until("the expiry has run", || site.good("operation list --state running -o name").is_empty());
+        site.good("backup list --vm till -o name")
+    };
+    let complete = back_up();
+    run(&site, &["vm delete till --purge", "network delete front"]);
+    assert_holds(&site, "backup restore till", "till", "lacks its network front");
+    assert!(back_up().contains(&complete));
+}
+
+#[test]
 fn latest_disk_on_a_node_that_has_returned_is_neither_deleted_nor_passed_over() {
     let Some(site) = site(3) else { return };
     create(&site, "db --node n3");

@@ -62,7 +62,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("its_volume_data", "the data of its volume {volume}"),
     (
         "advice_attach_network",
-        "Create the network again. To get the VM's addresses and published ports back too, delete the VM, and restore a backup \
+        "If the network is gone, create it again. To get the VM's addresses and published ports back too, delete the VM, and restore a backup \
          from before it lacked the network. For a new interface, run `holm vm interface attach {vm} {network}`",
     ),
     (

@@ -6,6 +6,7 @@ use crate::apply::context::Cx;
 use crate::records::backup::{Backup, NO_DRILL_TAG, RemovalCause, Retention, Schedule};
 use crate::rules::backups::{in_use, is_backup_of, lineage, volumes};
 use crate::rules::disk_series::last_backups;
+use crate::rules::holds::incompleteness;
 use crate::rules::retention::expired;
 use crate::state::replicated::State;
 use crate::values::id::{DiskId, VmId};
@@ -41,7 +42,12 @@ fn doomed(state: &State, schedule: &Schedule, follows_disks: bool) -> Vec<Digest
     }
     let keep = schedule.settings.keep;
     let mut ids = expired(by_vm.remove(&None).unwrap_or_default(), keep);
-    for vm in state.vms.values().filter(|vm| by_vm.contains_key(&Some(vm.id))) {
+    // The backups of a VM that lacks a part must not replace those that have it.
+    for vm in state
+        .vms
+        .values()
+        .filter(|vm| by_vm.contains_key(&Some(vm.id)) && incompleteness(state, vm).is_none())
+    {
         let series = lineage(state, vm.id).filter_map(|id| by_vm.get(&Some(id))).flatten().copied();
         let mut series: Vec<_> = series.filter(|backup| is_backup_of(state, backup, vm)).collect();
         // A client can name a predecessor twice.
