@@ -120,10 +120,10 @@ fn guest_is_not_stopped_for_a_destination_that_has_been_silent_since_the_failure
     cluster.control();
     let (operation, reason) = (cluster.record(vm).operation.unwrap(), "the link broke".into());
     let failure = holm_model::command::FailMigration { operation, reason, restart: false };
-    cluster.done(holm_model::Command::FailMigration(failure));
+    cluster.done(Command::FailMigration(failure));
     for (after_ms, silent_ms, expected) in [(10, 20, None), (1200, 1210, None), (1500, 100, Some(false))] {
-        let (now, silent_ms) = (cluster.now.after_ms(after_ms), [(holm_model::NodeId(2), silent_ms)].into());
-        cluster.control_with(&holm_sched::controllers::Facts { now, silent_ms, ..Default::default() });
+        let (now, silent_ms) = (cluster.now.after_ms(after_ms), [(NodeId(2), silent_ms)].into());
+        cluster.control_with(&Facts { now, silent_ms, ..Default::default() });
         assert_eq!(is_live(&cluster, vm), expected, "after {after_ms} ms");
     }
 }

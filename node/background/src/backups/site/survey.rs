@@ -123,9 +123,6 @@ fn of_vm(state: &State, vm: &Vm, own: &[&Backup], namesake: Option<&Missing<'_>>
             (None, None) => Some(noted(entry, SiteVmState::Skipped, remark(state, vm, own, namesake)?)),
         };
     }
-    if let Some(message) = loss.as_ref().filter(|_| lost_disks::left_disk(state, vm).is_some()) {
-        return Some(failed(entry, message));
-    }
     // The cluster state can be older than a successor of the VM. The restore refuses the backup of any other VM.
     let known_until =
         newest(state, own.iter().copied()).and_then(|it| known_time(state, it)).max(Some(vm.created_at));
