@@ -91,6 +91,10 @@ impl Parsed {
             ambiguity: None,
         };
         reader.used.extend(reader.variables.keys().cloned());
+        let mut defaults = reader.variables.iter().filter(|(name, _)| !given.contains_key(*name));
+        let shortened = defaults.find_map(|(name, value)| quantity::shortened_number(name, value.as_ref()?));
+        reader.ambiguity =
+            shortened.zip(self.find("variables")).map(|(why, entry)| FileError::new(entry.line, why));
         reader.variables.extend(given.iter().map(|(name, value)| (name.clone(), Some(value.clone()))));
         let mut head = |key| self.find(key).map(|entry| reader.text(key, &entry.node)).transpose();
         let (name, renamed_from, project) = (head("name")?, head("renamed_from")?, head("project")?);

@@ -51,6 +51,8 @@ fn shortened_number_reaches_no_vm() {
     top.bad("rollout start -f @/site.yaml --set store=4.01E+12", &["spreadsheet"]);
     top.put("own.yaml", till("description: '${id}'"));
     top.bad("apply -f @/own.yaml --set id=4.01E+12", &["spreadsheet"]);
+    top.put("own.yaml", till("description: '${id}'") + "\nvariables: {id: 4.01e+12}\n");
+    top.bad("apply -f @/own.yaml", &["spreadsheet"]);
 }
 
 #[test]
