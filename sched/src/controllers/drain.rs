@@ -4,6 +4,7 @@
 
 use holm_model::command::{BeginMigration, Command, StopForDrain, VacateVms};
 use holm_model::node::{Drain as Request, Node};
+use holm_model::operation::Operation;
 use holm_model::reboot_guests::{halted, halting_node};
 use holm_model::switch_off::may_run;
 use holm_model::vm::{StopMode, Vm, VmStatus, WantPower};
@@ -75,7 +76,12 @@ fn next(state: &State, leadership: Revision, node: &Node, request: Request, fact
                 {
                     return Vec::new();
                 }
-                let request = migrating_drain::request(migrating_drain::options(request), stops_guest);
+                let mut request = migrating_drain::request(migrating_drain::options(request), stops_guest);
+                // Placement would choose the node of the failed attempt again.
+                let is_attempt = |it: &Operation| {
+                    it.vm() == Some(departure.vm.id) && state.drain_that_attempted(it).is_some()
+                };
+                request.node = state.operations.values().any(is_attempt).then_some(to);
                 let (vm, leadership) = (departure.vm.id, Some(leadership));
                 return vec![Command::BeginMigration(BeginMigration {
                     vm,

@@ -25,7 +25,7 @@ pub use self::attempts::ATTEMPTS_MAX;
 use self::attempts::Attempts;
 pub use self::hindrance::{Blocker, Hindrance, HindranceKind};
 pub use self::restart::{companions, keeps_data};
-use crate::decide::hypothetical_state::{complete_migrations, migrate};
+use crate::decide::hypothetical_state::{change, complete_migrations, migrate};
 use crate::decide::migration::{fixed_node, outlook};
 use crate::decide::{other_copy, queue};
 use crate::rules::policy::Policy;
@@ -314,7 +314,15 @@ impl Planner<'_> {
         if let Some(reason) = fixed_node(self.state, vm, &request) {
             return Err(Hindrance::new(HindranceKind::FixedNode, reason));
         }
-        let outlook = outlook(&self.after, vm, &request);
+        // The destination of a failed attempt may be the cause, for example with a full disk.
+        let tried = self.attempts.nodes(vm.id);
+        let elsewhere = (!tried.is_empty()).then(|| {
+            let mut others = self.after.clone();
+            change(&mut others, &tried, |node| node.enabled = false);
+            outlook(&others, vm, &request)
+        });
+        let elsewhere = elsewhere.filter(|it| it.destination.is_some());
+        let outlook = elsewhere.unwrap_or_else(|| outlook(&self.after, vm, &request));
         let cold = outlook.cold_destination.filter(|_| outlook.is_live);
         let hindrance = |kind, reason| Hindrance { kind, reason, can_migrate_cold: cold.is_some() };
         if let Some((kind, reason)) = self.attempts.exhausted(vm.id) {

@@ -112,6 +112,19 @@ fn failover_vm_migrates_cold_to_another_cpu() {
 }
 
 #[test]
+fn second_attempt_goes_to_another_node() {
+    let mut cluster = Cluster::of(&[MEDIUM; 3]);
+    let vm = cluster.failover_on(1, SMALL_VM);
+    cluster.drain(1, DrainPinned::Stop);
+    cluster.control();
+    let first = cluster.reserved(vm).unwrap();
+    cluster.give_up(vm);
+    cluster.tell(vm, ObservedState::Stopped);
+    cluster.control();
+    assert_eq!(cluster.reserved(vm), Some(5 - first));
+}
+
+#[test]
 fn guest_is_not_stopped_for_a_destination_that_has_been_silent_since_the_failure() {
     let mut cluster = Cluster::of(&[MEDIUM; 3]);
     let vm = cluster.failover_on(1, SMALL_VM);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_model::node::Node;
 use holm_model::operation::{Operation, OperationResult};
-use holm_model::{Message, Revision, State, VmId, codes};
+use holm_model::{Message, NodeId, Revision, State, VmId, codes};
 
 use super::HindranceKind;
 
@@ -34,6 +34,11 @@ impl Attempts {
     /// Whether the next attempt for `vm` is its last.
     pub fn is_last(&self, vm: VmId) -> bool {
         self.0.get(&vm).is_some_and(|attempts| attempts.len() + 1 >= ATTEMPTS_MAX)
+    }
+
+    /// The destinations of the attempts for `vm`.
+    pub fn nodes(&self, vm: VmId) -> Vec<NodeId> {
+        self.0.get(&vm).into_iter().flatten().filter_map(|it| it.migration()?.to).collect()
     }
 
     /// Why `vm` gets no further attempt. None if it gets one.
