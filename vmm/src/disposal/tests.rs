@@ -25,6 +25,7 @@ pub(crate) fn item(number: u64, stage: Stage) -> TrashItem {
         hold: None,
         from_top: false,
         counts_from: None,
+        is_newer: false,
     }
 }
 

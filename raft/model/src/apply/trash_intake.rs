@@ -175,6 +175,7 @@ impl Cx<'_> {
             hold: None,
             from_top: false,
             counts_from: None,
+            is_newer: false,
         }
     }
 

@@ -26,7 +26,7 @@ pub enum Obstacle {
     Restoring,
     /// The open rollout with this number needs the item for its undo.
     Rollout(u32),
-    /// The item had no record, or has a disk that is missing from its VM or volume.
+    /// The item had no record, has later data than its restored VM, or has a disk that is missing from its VM or volume.
     OnlyCopy,
 }
 
@@ -40,7 +40,9 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
         }
         _ => None,
     };
-    let is_only_copy = || item.cause == Cause::Lost || item.disks.iter().any(|disk| is_missing(state, disk));
+    let is_only_copy = || {
+        item.cause == Cause::Lost || item.is_newer || item.disks.iter().any(|disk| is_missing(state, disk))
+    };
     match (removal, rollout) {
         _ if item.stage == Stage::Restoring => Some(Obstacle::Restoring),
         (Removal::ById, _) | (Removal::ByName, None) => None,

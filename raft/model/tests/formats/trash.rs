@@ -175,6 +175,7 @@ fn item(state: &State, number: u128, source: Source) -> TrashItem {
         hold: None,
         from_top: false,
         counts_from: None,
+        is_newer: false,
     }
 }
 
@@ -368,4 +369,14 @@ fn limits_of_an_orphan_and_exclusion_of_a_trashed_volume_are_written_unchanged()
     item.disks[0].volume.as_mut().unwrap().no_backup = true;
     state.trash.insert(ITEM, item);
     check("snapshot-trash-no-backup.mp", &state);
+}
+
+#[test]
+fn snapshot_with_a_newer_item_is_read_and_written_unchanged() {
+    let mut state = snapshot::decode(include_bytes!("../golden/snapshot-trash.mp")).unwrap();
+    let id = *state.trash.keys().next().unwrap();
+    state.trash.get_mut(&id).unwrap().is_newer = true;
+    let bytes = snapshot::encode(&state);
+    assert_eq!(snapshot::decode(&bytes).unwrap(), state);
+    assert_eq!(committed("snapshot-newer-item.mp", &bytes), bytes);
 }

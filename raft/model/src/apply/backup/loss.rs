@@ -5,7 +5,7 @@ use crate::apply::restored_volumes::{check_saved_volumes, volume_id};
 use crate::command::{BeginRestore, CreateLocalVolume};
 use crate::records::backup::Loss;
 use crate::records::operation::RestoreDisks;
-use crate::records::trash::Cause;
+use crate::records::trash::{Cause, TrashItem};
 use crate::records::vm::{Fault, RestoredVolume, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, VolumeFile};
 use crate::rules::lost_disks::{is_empty, needs_node};
@@ -81,6 +81,16 @@ impl Cx<'_> {
 
     pub(in crate::apply) fn end_loss(&mut self, vm: VmId) {
         self.state.vault.lost.remove(&vm);
+    }
+
+    /// Protects the disks that `vm` has lost from the expiry, because their node may still return with them.
+    pub(super) fn keep_newer_disks(&mut self, vm: VmId) {
+        let Some(lost) = self.state.vault.lost.get(&vm).and_then(|loss| loss.revision) else { return };
+        let is_own = |item: &&TrashItem| item.began == lost && item.vm.as_ref().is_some_and(|it| it.id == vm);
+        let found = self.state.trash.values().find(is_own).cloned();
+        if let Some(item) = found {
+            self.state.trash.insert(item.id, TrashItem { is_newer: true, ..item });
+        }
     }
 
     /// The node that a VM was evacuated from can return with the lost disk in its trash.
