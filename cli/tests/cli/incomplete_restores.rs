@@ -271,6 +271,7 @@ fn latest_disk_on_a_node_that_has_returned_is_neither_deleted_nor_passed_over() 
     until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
     let restore = format!("trash restore {}", site.list("trash list")[0]["id"].as_str().unwrap());
     site.run("trash empty");
+    site.bad("node remove n3", &["only copy", &restore]);
     assert!(site.list("trash list")[0]["expires_at"].is_null());
     for line in [
         "vm start db",
@@ -283,6 +284,22 @@ fn latest_disk_on_a_node_that_has_returned_is_neither_deleted_nor_passed_over() 
     }
     run(&site, &["vm delete db", &restore]);
     assert_eq!(read(&site, "db"), *b"late");
+}
+
+#[test]
+fn latest_disk_stays_if_its_node_returns_after_a_restore() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n3");
+    run(&site, &["vm set db --any-node", "backup create db"]);
+    write(&site, "db", b"late");
+    lose_n3(&site);
+    run(&site, &["vm evacuate db --confirm-node-off", "backup restore db", "dev up"]);
+    until("the trash has the disk", || {
+        site.list("trash list").iter().any(|it| it["cause"] == "left" && it["status"] == "stored")
+    });
+    site.run("trash empty");
+    site.good("trash restore db --name latest");
+    assert_eq!(read(&site, "latest"), *b"late");
 }
 
 #[test]

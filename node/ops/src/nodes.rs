@@ -109,7 +109,9 @@ pub async fn remove(
         None => None,
     };
     let build = |state: &holm_model::State| -> Result<Command> {
-        Ok(Command::RemoveNode(command::RemoveNode { node: find(state, name)?.id, confirm_node_off }))
+        let node = find(state, name)?;
+        crate::trash::check_has_no_only_copy(state, node)?;
+        Ok(Command::RemoveNode(command::RemoveNode { node: node.id, confirm_node_off }))
     };
     Box::pin(crate::vms::unsafe_starts::stop_before_loss(app, intent, &build)).await?;
     let outcome = perform(&app.raft, intent, Basis::of(Kind::Node, name), build).await;

@@ -120,6 +120,21 @@ pub fn find<'a>(
     }
 }
 
+/// Refuses the removal of a running node whose trash may have the only copy of a disk.
+pub(crate) fn check_has_no_only_copy(state: &State, node: &holm_model::node::Node) -> Result<()> {
+    let is_only_copy = |item: &&TrashItem| {
+        node.up
+            && item.keeps
+            && item.stage != Stage::Deleting
+            && obstacle(state, item, Removal::Emptying) == Some(Obstacle::OnlyCopy)
+    };
+    let Some(TrashItem { id, name, .. }) = state.trash_on(node.id).find(is_only_copy) else { return Ok(()) };
+    let detail = format!("the trash of node `{}` may have the only copy of a disk of `{name}`", node.name);
+    Err(Failure::new(Code::WrongState, detail).hint(format!(
+        "run `holm trash restore {id}` and migrate the result, or give the data up with `holm trash empty {id}`"
+    )))
+}
+
 /// The role support can bring an item back, but cannot replace disks or choose the system that boots with them.
 pub fn check_restore_options(caller: &Caller, body: &RestoreTrash) -> Result<()> {
     let RestoreTrash { replace_disk, discard_snapshots, kernel, initramfs, name: _, off: _, image } = body;
