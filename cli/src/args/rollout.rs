@@ -19,7 +19,7 @@ pub enum Verb {
     List,
     /// Show the progress of each cell.
     Status(Target),
-    /// Wait until a rollout is done, paused or failed. The command fails if no cell has succeeded.
+    /// Wait until a rollout is done, paused or failed. The command fails if a cell has not finished.
     Wait {
         #[command(flatten)]
         target: Target,
