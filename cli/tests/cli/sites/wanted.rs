@@ -137,10 +137,10 @@ fn restored_top_does_not_resume_a_rebuild_whose_undo_it_has_lost() {
     roll_out(&top, "--waves 100%");
     stop(&south);
     until_link(&top, "south", false);
-    roll_out(&top, "--waves 100% --set image=v2 --allow-rebuild");
+    roll_out_without_south(&top, "--waves 100% --set image=v2 --allow-rebuild");
     back_up(&top);
     top.good("rollout undo");
-    top.good("rollout wait");
+    top.bad("rollout wait", &["not done in cell south"]);
 
     restore(&top);
     until_state(&top, "north", "ahead");
