@@ -282,7 +282,9 @@ fn latest_disk_on_a_node_that_has_returned_is_neither_deleted_nor_passed_over() 
     ] {
         site.bad(line, &["`holm vm delete db`", &restore]);
     }
-    run(&site, &["vm delete db", &restore]);
+    site.good("vm delete db");
+    site.run("trash empty");
+    site.good(&restore);
     assert_eq!(read(&site, "db"), *b"late");
 }
 

@@ -131,7 +131,9 @@ pub(crate) fn check_has_no_only_copy(state: &State, node: &holm_model::node::Nod
     let Some(TrashItem { id, name, .. }) = state.trash_on(node.id).find(is_only_copy) else { return Ok(()) };
     let detail = format!("the trash of node `{}` may have the only copy of a disk of `{name}`", node.name);
     Err(Failure::new(Code::WrongState, detail).hint(format!(
-        "run `holm trash restore {id}` and migrate the result, or give the data up with `holm trash empty {id}`"
+        "to keep it, run `holm node uncordon {}` and `holm trash restore {id} --name NAME`, and drain the node with --migrate. To \
+         give the data up, run `holm trash empty {id}`",
+        node.name
     )))
 }
 

@@ -57,7 +57,7 @@ pub struct TrashItem {
     /// Set if a downtime has outlasted the item's time, which then counts from here. From cluster version 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts_from: Option<Timestamp>,
-    /// Whether the VM has lost these disks, and was restored from an older backup. From cluster version 11.
+    /// Whether the VM has lost these disks, and was then deleted or restored from an older backup. From cluster version 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }

@@ -26,7 +26,7 @@ pub enum Obstacle {
     Restoring,
     /// The open rollout with this number needs the item for its undo.
     Rollout(u32),
-    /// The item had no record, has later data than its restored VM, or has a disk that is missing from its VM or volume.
+    /// The item had no record, has the latest data of a VM that was lost, or has a disk that is missing from its VM or volume.
     OnlyCopy,
 }
 
