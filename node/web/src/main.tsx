@@ -1,5 +1,6 @@
 import '@fontsource-variable/geist/wght.css';
-import '@fontsource-variable/geist-mono/wght.css';
+import '@fontsource/geist-mono/400.css';
+import '@fontsource/geist-mono/700.css';
 import './styles/theme.css';
 import './styles/shell.css';
 import './styles/controls.css';

@@ -10,7 +10,7 @@ import { withoutOverlap } from './backlog';
 
 const MESSAGE_LIMIT_BYTES = 32 * 1024;
 const RECONNECT_MS = 2000;
-const FONT = '"Geist Mono Variable", ui-monospace, monospace';
+const FONT = '"Geist Mono", ui-monospace, monospace';
 
 export interface ConsoleEvents {
   onState: (state: 'connected' | 'reconnecting', problem?: Problem) => void;
