@@ -39,7 +39,7 @@ pub async fn accept(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     .await
 }
 
-/// Refuses to give a lost VM other data while the trash has its latest disk, which would then expire.
+/// Refuses to give a lost VM other data while the trash has its latest disk.
 pub fn check_has_no_left_disk(state: &State, vm: &Vm) -> Result<()> {
     let is_left = lost_disks::stays_empty(state, vm) && lost_disks::left_disk(state, vm).is_some();
     if is_left { check_has_data(state, vm) } else { Ok(()) }

@@ -83,7 +83,7 @@ impl State {
 
 fn is_missing(state: &State, disk: &TrashedDisk) -> bool {
     let vm = VmId(disk.id.0);
-    // A loss from before version 11 has no revision.
+    // Stored entries must replay exactly, and their losses have no revision before cluster version 11.
     state
         .vault
         .lost
