@@ -331,3 +331,35 @@ fn restore_ignores_the_volume_of_another_vm_with_the_same_serial_number() {
     site.good("volume set data --backup off");
     assert!(site.warnings("backup restore db --name second").contains("unlike its original"));
 }
+
+#[test]
+fn latest_disk_stays_if_its_vm_was_evacuated_before_the_upgrade() {
+    let Some(site) = before_upgrade(3) else { return };
+    create(&site, "db --node n3");
+    site.good("backup create db");
+    write(&site, "db", b"late");
+    lose_n3(&site);
+    run(&site, &["vm evacuate db --confirm-node-off", "dev up"]);
+    until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
+    site.run("trash empty");
+    site.good("cluster upgrade");
+    assert!(site.list("trash list")[0]["expires_at"].is_null());
+    site.bad("backup restore db", &["`holm vm delete db`"]);
+    site.good("vm delete db");
+    site.run("trash empty");
+    site.good("trash restore db");
+    assert_eq!(read(&site, "db"), *b"late");
+}
+
+#[test]
+fn latest_disk_stays_after_its_loss_is_accepted() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n3");
+    write(&site, "db", b"late");
+    lose_n3(&site);
+    run(&site, &["vm evacuate db --confirm-node-off", "vm accept-loss db", "dev up"]);
+    until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
+    site.run("trash empty");
+    site.good("trash restore db --name latest");
+    assert_eq!(read(&site, "latest"), *b"late");
+}

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use holm_model::command::{Command, ReportTrash};
 use holm_model::trash::{Source, Stage, TrashItem};
+use holm_model::trash_removal::{Obstacle, Removal, obstacle};
 use holm_model::version::Feature;
 use holm_model::{DiskId, Epoch, NodeId, OperationId, State, Timestamp, TrashId, VmId, VolumeId};
 use holm_node_base::app::{App, Shared};
@@ -129,6 +130,7 @@ fn step(
             None => storage.delete_trash(item).map(|()| report.gone.push(item.id))?,
         },
         Stage::Stored if stored.binary_search(&item.id).is_err() => report.gone.push(item.id),
+        Stage::Stored if obstacle(state, item, Removal::Emptying) == Some(Obstacle::OnlyCopy) => {}
         Stage::Stored if state.has_expired(item, now) => report.expired.push(item.id),
         Stage::Restoring
             if stored.binary_search(&item.id).is_err() && is_awaited_in_vain(&storage, state, item.id) =>

@@ -110,8 +110,6 @@ impl Cx<'_> {
         self.state.vault.results.remove(&vm.id);
         self.state.vault.exported_at.remove(&vm.id);
         self.state.vault.paused_ms.remove(&vm.id);
-        // The way back to a returned disk begins with the deletion of its VM.
-        self.keep_newer_disks(vm.id);
         self.end_loss(vm.id);
         self.forget_series(vm.id);
         if self.state.vault.drill_vms.remove(&vm.id).is_none() {

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::records::description::VmDescription;
 use crate::records::disk_snapshot::Snapshot;
 use crate::records::operation::Operation;
+use crate::records::vm::DiskLoss;
 use crate::values::id::{DiskId, Epoch, NodeId, OperationId, Revision, SnapshotId, Timestamp, TrashId, VmId};
 
 /// How long the trash keeps an item, unless the policy sets another time.
@@ -57,7 +58,7 @@ pub struct TrashItem {
     /// Set if a downtime has outlasted the item's time, which then counts from here. From cluster version 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts_from: Option<Timestamp>,
-    /// Whether the VM has lost these disks, and was then deleted or restored from an older backup. From cluster version 11.
+    /// Whether an evacuation has left these disks, which are newer than any backup of them. From cluster version 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }
@@ -194,6 +195,12 @@ impl TrashItem {
     /// that this transfer has created.
     pub fn is_abandoned_transfer(&self) -> bool {
         !self.keeps && self.cause == Cause::Left && matches!(self.source, Source::Placement { .. })
+    }
+
+    /// Whether a VM has left these disks on its former node, and does not recreate them.
+    pub fn is_left_behind(&self) -> bool {
+        self.cause == Cause::Left
+            && self.vm.as_ref().is_some_and(|vm| vm.spec.policies.disk_loss != DiskLoss::Recreate)
     }
 
     /// The time from which the item's time in the trash counts.

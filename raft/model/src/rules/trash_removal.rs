@@ -40,9 +40,11 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
         }
         _ => None,
     };
-    let is_only_copy = || {
-        item.cause == Cause::Lost || item.is_newer || item.disks.iter().any(|disk| is_missing(state, disk))
-    };
+    // Until the upgrade marks the items, apply must let them expire. Their nodes do not request that.
+    let is_unmarked = !state.supports(Feature::AwaitedLosses) && removal != Removal::Expiry;
+    let is_newer = item.is_newer || is_unmarked && item.is_left_behind();
+    let is_only_copy =
+        || item.cause == Cause::Lost || is_newer || item.disks.iter().any(|disk| is_missing(state, disk));
     match (removal, rollout) {
         _ if item.stage == Stage::Restoring => Some(Obstacle::Restoring),
         (Removal::ById, _) | (Removal::ByName, None) => None,
@@ -83,12 +85,8 @@ impl State {
 
 fn is_missing(state: &State, disk: &TrashedDisk) -> bool {
     let vm = VmId(disk.id.0);
-    // Stored entries must replay exactly, and their losses have no revision before cluster version 11.
-    state
-        .vault
-        .lost
-        .get(&vm)
-        .is_some_and(|loss| loss.revision.is_some() && loss.had_data && !loss.has_new_disk)
+    let loss = state.vault.lost.get(&vm).filter(|_| state.supports(Feature::AwaitedLosses));
+    loss.is_some_and(|loss| loss.had_data && !loss.has_new_disk)
         || state.vms.get(&vm).is_some_and(|vm| vm.root.is_missing)
         || state
             .volumes

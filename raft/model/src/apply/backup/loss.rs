@@ -83,13 +83,22 @@ impl Cx<'_> {
         self.state.vault.lost.remove(&vm);
     }
 
-    /// Protects the disks that `vm` has lost from the expiry, because their node may still return with them.
-    pub(super) fn keep_newer_disks(&mut self, vm: VmId) {
-        let Some(lost) = self.state.vault.lost.get(&vm).and_then(|loss| loss.revision) else { return };
-        let is_own = |item: &&TrashItem| item.began == lost && item.vm.as_ref().is_some_and(|it| it.id == vm);
-        let found = self.state.trash.values().find(is_own).cloned();
-        if let Some(item) = found {
+    /// Keeps the disks that evacuations have left since `revision`, because their nodes may return with them.
+    pub(in crate::apply) fn keep_left_disks(&mut self, revision: Revision) {
+        let left = self.state.trash.values().filter(|item| item.began >= revision && item.is_left_behind());
+        for item in Vec::from_iter(left.cloned()) {
             self.state.trash.insert(item.id, TrashItem { is_newer: true, ..item });
+        }
+    }
+
+    /// Finds the disks that the evacuations of an upgraded cluster have left. Its losses have only their times.
+    pub(in crate::apply) fn record_existing_left_disks(&mut self) {
+        self.keep_left_disks(Revision(0));
+        for item in self.state.trash.values().filter(|item| item.is_newer) {
+            let loss = item.vm.as_ref().and_then(|vm| self.state.vault.lost.get_mut(&vm.id));
+            if let Some(loss) = loss.filter(|loss| loss.at <= item.since) {
+                loss.revision = loss.revision.max(Some(item.began));
+            }
         }
     }
 

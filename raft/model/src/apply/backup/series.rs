@@ -108,7 +108,6 @@ impl Cx<'_> {
         }
         vm.spec.volumes.iter().for_each(|id| self.separate_series(*id));
         if ends_loss {
-            self.keep_newer_disks(vm.id);
             self.end_loss(vm.id);
         }
         self.drop_unused_series();
