@@ -110,7 +110,7 @@ pub async fn remove(
     };
     let build = |state: &holm_model::State| -> Result<Command> {
         let node = find(state, name)?;
-        crate::trash::check_has_no_only_copy(state, node)?;
+        crate::trash::check_node_removal(state, node, confirm_node_off)?;
         Ok(Command::RemoveNode(command::RemoveNode { node: node.id, confirm_node_off }))
     };
     Box::pin(crate::vms::unsafe_starts::stop_before_loss(app, intent, &build)).await?;
