@@ -380,3 +380,14 @@ fn removal_of_a_node_drops_no_item_of_the_trash() {
     site.bad("node remove n3", &["only copy of a disk of `db`", "--confirm-node-off"]);
     site.good("node remove n3 --confirm-node-off");
 }
+
+#[test]
+fn risks_count_the_backup_of_an_evacuated_vm() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n3");
+    site.good("backup create db");
+    lose_n3(&site);
+    site.good("vm evacuate db --confirm-node-off");
+    let risks = String::from_utf8(site.run("risk list -o json").stdout).unwrap();
+    assert!(risks.contains("nas") && !risks.contains("no intact backup"), "{risks}");
+}

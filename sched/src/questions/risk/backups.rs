@@ -11,6 +11,7 @@ use holm_model::backup::{Backup, DAY_MS, Location, Repository};
 use holm_model::backups::{is_backup_of, is_misdated, lineage};
 use holm_model::disk::Disk;
 use holm_model::disk_series::{in_backup, last_with, of_disk, of_image};
+use holm_model::lost_disks;
 use holm_model::names::qualified_name;
 use holm_model::version::Feature;
 use holm_model::vm::Vm;
@@ -103,7 +104,13 @@ impl<'a> Catalog<'a> {
         disks.retain(|disk| {
             !self.state.local_volumes_of(vm).any(|(it, own)| it.no_backup && own.id == disk.id)
         });
-        disks.into_iter().partition(|disk| series.contains(&of_disk(self.state, disk.id)))
+        // A lost VM has no other root disk than the one that it awaits.
+        let is_awaited = lost_disks::stays_empty(self.state, vm)
+            && lost_disks::backup_of(self.state, vm, Some(backup.repository))
+                .is_some_and(|it| it.id == backup.id);
+        disks
+            .into_iter()
+            .partition(|disk| is_awaited && disk.is_root() || series.contains(&of_disk(self.state, disk.id)))
     }
 
     fn stored(&self, vm: &Vm, backup: &Backup, loss: LossKind) -> Option<Prospect> {
