@@ -68,7 +68,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "the VM or volume of the item `{name}` no longer exists, or still has its file. Restore it without --replace-disk, \
          and add --name if its name is taken",
     ),
-    ("files_node_refuses", "the disks are on node `{node}`, which cannot take the VM: {cause}"),
+    (
+        "files_node_refuses",
+        "the disks are on node `{node}`, which cannot take the VM: {cause}. Free capacity there, or end a cordon with `holm node uncordon {node}`",
+    ),
     (
         "former_volume_deleted",
         "one of the volumes that the VM had was deleted. `holm trash list` shows whether it can be restored",
