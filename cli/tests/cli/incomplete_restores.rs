@@ -367,17 +367,19 @@ fn latest_disk_stays_after_its_loss_is_accepted() {
 #[test]
 fn removal_of_a_node_drops_no_item_of_the_trash() {
     let Some(site) = site(3) else { return };
-    create(&site, "db --node n3");
     create(&site, "web --node n3");
     site.good("vm delete web");
     until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
     let empty = format!("trash empty {}", site.list("trash list")[0]["id"].as_str().unwrap());
-    site.bad("node remove n3", &["still has a disk of `web`", &empty]);
+    for line in ["node remove n3", "node remove n3 --confirm-node-off"] {
+        site.bad(line, &["1 item in the trash, with a disk of `web`", &empty]);
+    }
     site.good(&empty);
 
+    create(&site, "db --node n3");
     lose_n3(&site);
     site.good("vm evacuate db --confirm-node-off");
-    site.bad("node remove n3", &["only copy of a disk of `db`", "--confirm-node-off"]);
+    site.bad("node remove n3", &["`db` that may be the only copy", "--confirm-node-off"]);
     site.good("node remove n3 --confirm-node-off");
 }
 

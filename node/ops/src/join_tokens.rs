@@ -39,8 +39,9 @@ pub async fn create(
         }
         let replaces = match &body.replaces {
             Some(name) => {
-                let node = nodes::find(state, name)?.id;
-                Some(access::Replacement { node, confirm_node_off: body.confirm_node_off })
+                let node = nodes::find(state, name)?;
+                crate::trash::check_node_removal(state, node, body.confirm_node_off)?;
+                Some(access::Replacement { node: node.id, confirm_node_off: body.confirm_node_off })
             }
             None => None,
         };

@@ -14,10 +14,12 @@ use holm_model::names::split_cell;
 use holm_model::node::Node;
 use holm_model::reply::Kind;
 use holm_model::trash::{Cause, Source, Stage, TrashItem};
-use holm_model::trash_removal::{Obstacle, Removal, obstacle};
+use holm_model::trash_removal::{Obstacle, Removal, node_obstacle, obstacle};
+use holm_model::version::Feature;
 use holm_model::{Command, ImageId, State, TrashId, command};
 use holm_node_base::app::{App, Shared};
 use holm_raft::Published;
+use holm_wording::Worded;
 use tokio::time::Instant;
 
 use super::admission::{Admitted, perform_admitted};
@@ -121,32 +123,11 @@ pub fn find<'a>(
     }
 }
 
-/// Refuses the removal of a node that would drop items of the trash. A node that is down has lost its ordinary items already.
+/// Refuses to drop the trash of a node in a cluster whose apply does not refuse that yet.
 pub(crate) fn check_node_removal(state: &State, node: &Node, confirm_node_off: bool) -> Result<()> {
-    let is_only_copy =
-        |item: &TrashItem| obstacle(state, item, Removal::Emptying) == Some(Obstacle::OnlyCopy);
-    let is_needed = |item: &&TrashItem| match (node.up, confirm_node_off) {
-        (true, false) => !state.is_spare(item),
-        (true, true) | (false, false) => is_only_copy(item),
-        (false, true) => false,
-    };
-    let kept = state.trash_on(node.id).filter(|item| item.keeps && item.stage != Stage::Deleting);
-    let needed: Vec<_> = kept.filter(is_needed).collect();
-    let Some(item) = needed.iter().max_by_key(|item| is_only_copy(item)) else { return Ok(()) };
-    let (id, name, node_name) = (item.id, &item.name, &node.name);
-    let content = if is_only_copy(item) { "may have the only copy of a disk" } else { "still has a disk" };
-    let others = if needed.len() > 1 { format!(", among {} items", needed.len()) } else { String::new() };
-    let detail = format!("the trash of node `{node_name}` {content} of `{name}`{others}");
-    let hint = if node.up {
-        format!(
-            "to keep it, run `holm node uncordon {node_name}` and `holm trash restore {id} --name NAME`, and drain the node with \
-             --migrate. To give the data up, run `holm trash empty {id}`"
-        )
-    } else {
-        "to keep it, start the node again. If the node has failed permanently, add --confirm-node-off"
-            .to_owned()
-    };
-    Err(Failure::new(Code::WrongState, detail).hint(hint))
+    let refusal =
+        node_obstacle(state, node, confirm_node_off).filter(|_| !state.supports(Feature::KeptTrash));
+    refusal.map_or(Ok(()), |message| Err(Failure::new(Code::WrongState, message.worded())))
 }
 
 /// The role support can bring an item back, but cannot replace disks or choose the system that boots with them.

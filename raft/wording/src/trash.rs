@@ -15,6 +15,18 @@ pub const TEXTS: &[(&str, &str)] = &[
          or the log are about to run out of space, or if the trash exceeds its limits. `holm events` shows the cause",
     ),
     (
+        "node_has_trash",
+        "node `{node}` has {items|count item} in the trash, with {content}. To keep it, run `holm node uncordon {node}` and `holm trash \
+         restore {id} --name NAME`, and drain the node with --migrate. To give the data up, run `holm trash empty {id}`",
+    ),
+    (
+        "down_node_has_trash",
+        "node `{node}` has {items|count item} in the trash, with {content}. To keep it, start the node again. If the node has failed \
+         permanently, add --confirm-node-off, which gives up all its data",
+    ),
+    ("trash_has_only_copy", "a disk of `{name}` that may be the only copy"),
+    ("trash_has_disk", "a disk of `{name}`"),
+    (
         "trash_item_has_no_disk",
         "the item `{name}` has only snapshots, which cannot be restored without their disk",
     ),

@@ -86,6 +86,7 @@ impl<'a> Place<'a> {
             Code::InUse => failure.hint("if the machine is permanently off, add --confirm-node-off. Its VMs without a second copy lose their disks"),
             _ => failure,
         })?;
+        crate::trash::check_node_removal(state, old, body.confirm_node_off)?;
         Ok(Self { state, old, after, peer, api, storage, erase_disk: body.erase_disk.clone() })
     }
 

@@ -18,25 +18,31 @@ interface RemovalProps {
   vms: Vm[];
 }
 
-/** The cost of giving up a node that is down and has VMs. */
+/** The cost of giving up a node that is down. */
 function Loss({ node, vms, ...field }: RemovalProps & { value: boolean; onChange: (isOff: boolean) => void }): VNode {
   return (
     <>
-      <Callout
-        tone="bad"
-        title={`${node.name} still has ${count(node.vms, 'VM')}`}
-        text={[
-          listed(
-            vms.map(({ name }) => name),
-            20,
-          ),
-          'Disks that exist only on this node are lost. You must then restore their VMs from backups.',
-        ]}
-      />
+      {node.vms > 0 && (
+        <Callout
+          tone="bad"
+          title={`${node.name} still has ${count(node.vms, 'VM')}`}
+          text={[
+            listed(
+              vms.map(({ name }) => name),
+              20,
+            ),
+            'Disks that exist only on this node are lost. You must then restore their VMs from backups.',
+          ]}
+        />
+      )}
       <CheckField
         label={`${node.name} is powered off, and stays off permanently`}
         {...field}
-        help="If it still runs, a VM would run twice."
+        help={
+          node.vms > 0
+            ? 'If it still runs, a VM would run twice.'
+            : 'Holm needs this if volumes, copies of disks or items of the trash remain on it, which are then lost.'
+        }
       />
     </>
   );
@@ -70,15 +76,7 @@ export function RemoveNodePanel({ node, vms }: RemovalProps): VNode {
           </p>
         </Callout>
       )}
-      {node.vms > 0 && !node.up && <Loss node={node} vms={vms} value={isOff} onChange={setOff} />}
-      {node.vms === 0 && !node.up && (
-        <CheckField
-          label={`${node.name} is powered off, and stays off permanently`}
-          value={isOff}
-          onChange={setOff}
-          help="Holm needs this if volumes or copies of disks remain on it, which are then lost."
-        />
-      )}
+      {!node.up && <Loss node={node} vms={vms} value={isOff} onChange={setOff} />}
     </FormPanel>
   );
 }
@@ -123,7 +121,7 @@ export function ReplaceNodePanel({ node, vms }: RemovalProps): VNode {
         </a>{' '}
         instead.
       </p>
-      {node.vms > 0 && <Loss node={node} vms={vms} value={isOff} onChange={setOff} />}
+      <Loss node={node} vms={vms} value={isOff} onChange={setOff} />
     </FormPanel>
   );
 }

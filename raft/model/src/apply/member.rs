@@ -85,7 +85,8 @@ impl Cx<'_> {
             return Err(Reason::InUse { kind: Kind::Node, name: old.name.clone(), by });
         }
         self.check_no_volumes_on(old, confirm_node_off)?;
-        self.check_no_protected_disks_on(old)
+        self.check_no_protected_disks_on(old)?;
+        self.check_no_trash_on(old, confirm_node_off)
     }
 
     /// Gives a node what operators had set for the one that it replaces.

@@ -271,6 +271,7 @@ impl Cx<'_> {
         self.check_no_volumes_on(&node, c.confirm_node_off)?;
         self.check_no_protected_disks_on(&node)?;
         self.check_no_needed_copy_on(&node, c.confirm_node_off)?;
+        self.check_no_trash_on(&node, c.confirm_node_off)?;
         self.take_out(&node);
         Ok(Outcome::Node(c.node))
     }

@@ -3,10 +3,11 @@
 use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::command::{DeleteVm, DeleteVolume, EmptyTrash, PurgeVm, ReportTrash, TrashContent};
 use crate::records::guest::GuestSeed;
+use crate::records::node::Node;
 use crate::records::trash::{Cause, Evictions, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
 use crate::records::vm::VmStatus;
 use crate::rules::names::qualified_name;
-use crate::rules::trash_removal::{Removal, obstacle};
+use crate::rules::trash_removal::{Removal, node_obstacle, obstacle};
 use crate::values::codes;
 use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
 use crate::values::message::Message;
@@ -57,6 +58,11 @@ impl Cx<'_> {
         let name = item.name.clone();
         self.event(Kind::Trash, id, &name, "deleted", why);
         self.discard_item(id);
+    }
+
+    pub(super) fn check_no_trash_on(&self, node: &Node, confirm_node_off: bool) -> Result<(), Reason> {
+        let refusal = node_obstacle(self.state, node, confirm_node_off);
+        refusal.filter(|_| self.supports(Feature::KeptTrash)).map_or(Ok(()), |it| Err(wrong_state(it)))
     }
 
     /// Deletes an item before its time, and records that for the alerts.

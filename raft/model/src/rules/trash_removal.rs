@@ -1,5 +1,6 @@
 //! Decides whether an item may leave the trash. Only eviction, which [`TrashItem::gives_way`] describes, ignores this.
 
+use crate::records::node::Node;
 use crate::records::site::{Site, Undo};
 use crate::records::site_journal::JournalEntry;
 use crate::records::trash::{Cause, Hold, Stage, TrashItem, TrashedDisk};
@@ -7,7 +8,9 @@ use crate::records::vm::Vm;
 use crate::records::volume::FileProblem;
 use crate::rules::rollouts::open_rollout;
 use crate::state::replicated::State;
+use crate::values::codes;
 use crate::values::id::{Timestamp, VmId, VolumeId};
+use crate::values::message::Message;
 use crate::values::version::Feature;
 
 /// How an item was chosen for its deletion.
@@ -50,6 +53,27 @@ pub fn obstacle(state: &State, item: &TrashItem, removal: Removal) -> Option<Obs
         (Removal::ById, _) | (Removal::ByName, None) => None,
         (_, Some(number)) => Some(Obstacle::Rollout(number)),
         (Removal::Expiry | Removal::Emptying, None) => is_only_copy().then_some(Obstacle::OnlyCopy),
+    }
+}
+
+/// Why `node` cannot leave the cluster, which would drop its items. A node that is only down can return with them.
+pub fn node_obstacle(state: &State, node: &Node, confirm_node_off: bool) -> Option<Message> {
+    let is_only_copy =
+        |item: &TrashItem| obstacle(state, item, Removal::Emptying) == Some(Obstacle::OnlyCopy);
+    // `recreate` has given these disks up.
+    let is_recreated = |item: &TrashItem| item.cause == Cause::Left && !item.is_left_behind();
+    let kept = state.trash_on(node.id).filter(|item| item.keeps && item.stage != Stage::Deleting);
+    let items: Vec<_> =
+        kept.filter(|item| is_only_copy(item) || !state.is_spare(item) && !is_recreated(item)).collect();
+    let item = items.iter().max_by_key(|item| (is_only_copy(item), item.began))?;
+    let content = match is_only_copy(item) {
+        true => codes::trash_has_only_copy(&item.name),
+        false => codes::trash_has_disk(&item.name),
+    };
+    match (node.up, confirm_node_off) {
+        (true, _) => Some(codes::node_has_trash(&node.name, &items.len(), &content, &item.id.to_string())),
+        (false, false) => Some(codes::down_node_has_trash(&node.name, &items.len(), &content)),
+        (false, true) => None,
     }
 }
 

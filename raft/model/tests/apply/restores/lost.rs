@@ -95,3 +95,23 @@ fn wrong_date_does_not_decide_between_repositories() {
         assert_eq!(newest_after(repository, sequence, at), u64::from(sequence));
     }
 }
+
+#[test]
+fn replacement_of_a_node_drops_an_evacuated_disk_only_after_a_confirmation() {
+    let mut cluster = Cluster::with_vm(None);
+    let node = |name: &str, host: &str| AddNode {
+        name: name.into(),
+        peer_addr: format!("{host}:1"),
+        api_addr: format!("{host}:2"),
+    };
+    cluster.done(Command::AddNode(node("n2", "other")));
+    cluster.0.nodes.get_mut(&NodeId(2)).unwrap().up = true;
+    cluster.evacuate();
+    let replace = |confirm_node_off| {
+        let replaces = Some(access::Replacement { node: NODE, confirm_node_off });
+        let admission = Admission::Open { add: node("n1", "new"), replaces };
+        Command::AddMember(AddMember { admission, witness: false })
+    };
+    assert!(cluster.apply(replace(false)).unwrap_err().contains("`till` that may be the only copy"));
+    cluster.done(replace(true));
+}

@@ -7,6 +7,10 @@ codes! {
     trash_item_gave_way(node);
     trash_full(max);
     problem_trash_evicted(node, items);
+    node_has_trash(node, items, content, id);
+    down_node_has_trash(node, items, content);
+    trash_has_only_copy(name);
+    trash_has_disk(name);
     trash_item_has_no_disk(name);
     trash_item_lost(name, node, id);
     trash_item_lost_twin(name, node, id);
