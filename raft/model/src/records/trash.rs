@@ -217,9 +217,10 @@ impl TrashItem {
         self.stage == Stage::Stored && self.cause != Cause::Lost
     }
 
-    /// The lowest item gives way first: the oldest one, and those of rollouts last.
+    /// The lowest item gives way first: the oldest one, then those of rollouts, and the disks of evacuated VMs last.
     pub fn rank(&self) -> (u8, Revision) {
-        (self.hold.map_or(0, |hold| if matches!(hold, Hold::Open(_)) { 2 } else { 1 }), self.began)
+        let held = self.hold.map_or(0, |hold| if matches!(hold, Hold::Open(_)) { 2 } else { 1 });
+        (if self.is_newer { 3 } else { held }, self.began)
     }
 }
 

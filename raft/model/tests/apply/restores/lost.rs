@@ -115,3 +115,12 @@ fn replacement_of_a_node_drops_an_evacuated_disk_only_after_a_confirmation() {
     assert!(cluster.apply(replace(false)).unwrap_err().contains("`till` that may be the only copy"));
     cluster.done(replace(true));
 }
+
+#[test]
+fn evacuated_disk_gives_way_after_later_items() {
+    let mut cluster = Cluster::with_vm(None);
+    cluster.evacuate();
+    let left = cluster.0.trash.values().next().unwrap();
+    let later = trash::TrashItem { is_newer: false, began: Revision(left.began.0 + 1), ..left.clone() };
+    assert!(later.rank() < left.rank());
+}
