@@ -23,7 +23,8 @@ pub struct Deleted {
     /// For a removed person, the sign-ins and tokens that have ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ended: Vec<String>,
-    /// For a removed person, those `warnings` that name access which is probably theirs and does not end by itself.
+    /// For a removed person, those `warnings` that name access which is probably theirs and does not end by itself. For a
+    /// removed node, those that say why its machine must stay on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remaining: Vec<String>,
 }

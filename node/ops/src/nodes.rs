@@ -91,13 +91,16 @@ fn refuse_duplicates<'a>(
     }
 }
 
-/// Removes a node permanently. Also returns warnings about the copies that it held, and if it still votes.
-pub async fn remove(
-    app: &App,
-    intent: &Intent,
-    name: &str,
-    confirm_node_off: bool,
-) -> Result<(Accepted, Vec<String>)> {
+pub struct Removed {
+    pub accepted: Accepted,
+    /// About the copies and the audit records that the node held.
+    pub warnings: Vec<String>,
+    /// Why the machine must stay on.
+    pub obstacles: Vec<String>,
+}
+
+/// Removes a node permanently.
+pub async fn remove(app: &App, intent: &Intent, name: &str, confirm_node_off: bool) -> Result<Removed> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     await_own_report(app).await;
@@ -126,10 +129,7 @@ pub async fn remove(
     let obstacles = switch_off::after_removal(&before.state, before.state.find_node(name), still_votes);
     let obstacles: Vec<String> = obstacles.iter().map(Worded::worded).collect();
     match outcome {
-        Ok(accepted) => {
-            warnings.extend(obstacles);
-            Ok((accepted, warnings))
-        }
+        Ok(accepted) => Ok(Removed { accepted, warnings, obstacles }),
         Err(failure) if still_votes => Err(failure.hint(obstacles.join(". "))),
         Err(failure) => Err(failure),
     }

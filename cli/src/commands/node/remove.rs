@@ -42,7 +42,14 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
             names.join(", ")
         ),
     };
-    cx.output.done(&deleted, &format!("node {} removed{lost}{lost_volumes}", typed.node))
+    cx.output.done(&deleted, &format!("node {} removed{lost}{lost_volumes}", typed.node))?;
+    if deleted.remaining.is_empty() {
+        return Ok(());
+    }
+    Err(Error::Failed {
+        detail: format!("node {} was removed, but its machine must stay on", typed.node),
+        hint: Some("follow the advice in the warnings. `holm cluster status` lists the voters".into()),
+    })
 }
 
 fn has_copy_elsewhere(vm: &Vm) -> bool {

@@ -60,10 +60,11 @@ async fn patch(
     params(("node" = String, Path, description = "Name or id"), RemoveNodeQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn remove(Query(query): Query<RemoveNodeQuery>, request: DeleteRequest) -> Result<Answer<Deleted>> {
-    let (accepted, warnings) =
+    let ops::nodes::Removed { accepted, warnings, obstacles } =
         ops::nodes::remove(&request.app, &request.intent, &request.name, query.confirm_node_off).await?;
     let mut answer = request.answer::<Node>(&accepted)?;
-    answer.body.warnings = warnings;
+    answer.body.warnings = [warnings, obstacles.clone()].concat();
+    answer.body.remaining = obstacles;
     Ok(answer)
 }
 
