@@ -83,7 +83,7 @@ async fn prepare(cx: &Context, typed: &Release) -> Result<(StartHostRollout, Opt
     Ok((body, archive))
 }
 
-/// The CSV file of a site file works too. Its other columns are named, because one could be a misspelt `window`.
+/// The CSV file of a site file works too. Its other columns are named, and a misspelt `window` is refused.
 async fn rows(cx: &Context, typed: &Release) -> Result<Vec<RolloutRow>, Error> {
     let Some(path) = &typed.cells else { return Ok(Vec::new()) };
     let cells: Vec<Cell> = cx.client.list("/v1/cells", &ListQuery::default()).await?;
@@ -93,6 +93,15 @@ async fn rows(cx: &Context, typed: &Release) -> Result<Vec<RolloutRow>, Error> {
         ignored.extend(row.variables.keys().filter(|name| !BUILT_IN.contains(&name.as_str())).cloned());
         row.variables.retain(|name, _| !ignored.contains(name));
         rows.push(row);
+    }
+    for column in &ignored {
+        let is_meant = |name: &&&str| strsim::damerau_levenshtein(&column.to_lowercase(), name) <= 2;
+        if let Some(name) = ["window", "time_zone"].iter().find(is_meant) {
+            return Err(Error::usage(
+                format!("{}: hosts would ignore the column `{column}`", table.name),
+                format!("rename it to `{name}`, or remove it"),
+            ));
+        }
     }
     if !ignored.is_empty() {
         let columns = Vec::from_iter(ignored).join(", ");

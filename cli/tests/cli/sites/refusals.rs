@@ -44,6 +44,13 @@ fn file_changes_only_a_restart_policy_that_it_has_set() {
 }
 
 #[test]
+fn host_rollout_refuses_a_misspelt_window() {
+    let Some((top, _north)) = shop() else { return };
+    top.put("sites.csv", "cell,windw\nnorth,02:00-04:00\n");
+    top.bad("rollout start --reboot --cells @/sites.csv", &["`windw`", "rename it to `window`"]);
+}
+
+#[test]
 fn shortened_number_reaches_no_vm() {
     let Some((top, _north)) = shop() else { return };
     top.put("sites.csv", "cell,store\nnorth,4.01E+12\n");
