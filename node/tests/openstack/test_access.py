@@ -172,10 +172,16 @@ def test_api_is_off_until_it_is_enabled_and_disabling_ends_sessions(site, operat
     assert operator.log_in().status_code == 201
 
 
-def test_config_warns_when_it_replaces_another_certificate(site, tmp_path):
+def test_config_replaces_no_other_certificate(site, tmp_path):
     file = tmp_path / "ca.pem"
     file.write_text("the certificate of another cluster")
-    for name, warns in [("replacing", True), ("repeating", False)]:
+
+    def config(name):
         command = [site.program, "openstack", "config", name, "--ca-file", file]
-        done = subprocess.run(command, env=site.env, capture_output=True, text=True, check=True)
-        assert ("had other content" in done.stderr) == warns
+        return subprocess.run(command, env=site.env, capture_output=True, text=True, check=False)
+
+    refused = config("replacing")
+    assert refused.returncode == 1 and "has other content" in refused.stderr
+    assert file.read_text() == "the certificate of another cluster"
+    file.unlink()
+    assert [config(name).returncode for name in ["replacing", "repeating"]] == [0, 0]

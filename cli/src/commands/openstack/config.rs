@@ -80,26 +80,25 @@ fn save(file: Option<PathBuf>, cluster: &str, pem: &str) -> Result<PathBuf, Erro
         || contexts::expect_file().map(|it| it.with_file_name(format!("{cluster}-ca.pem"))),
         Ok,
     )?;
-    let is_replaced = std::fs::read(&file).is_ok_and(|earlier| earlier != pem.as_bytes());
+    if std::fs::read(&file).is_ok_and(|earlier| !earlier.is_empty() && earlier != pem.as_bytes()) {
+        return Err(Error::Failed {
+            detail: format!("{} has other content than this cluster's certificate", file.display()),
+            hint: Some(
+                "choose another place with --ca-file, or delete the file if no client needs it".into(),
+            ),
+        });
+    }
     let write = || {
         let file = std::path::absolute(&file)?;
         file.parent().map(std::fs::create_dir_all).transpose()?;
         std::fs::write(&file, pem).map(|()| file)
     };
-    let saved = write().map_err(|error| {
+    write().map_err(|error| {
         Error::usage(
             format!("cannot write {}: {error}", file.display()),
             "choose another place with --ca-file",
         )
-    })?;
-    if is_replaced {
-        output::note(&format!(
-            "warning: {} had other content, which this cluster's certificate has replaced. Clients that use this file for another \
-             cluster need their own copy",
-            saved.display()
-        ));
-    }
-    Ok(saved)
+    })
 }
 
 fn comments(urls: &[String], certificate: Option<&str>) -> String {
