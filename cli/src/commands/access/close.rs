@@ -18,7 +18,7 @@ use crate::commands::wait::Wait;
 use crate::contexts::{self, Contexts};
 use crate::error::Error;
 use crate::login::Secret;
-use crate::output::{note, text, warn};
+use crate::output::{note, text};
 use crate::work::Work;
 
 pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
@@ -26,11 +26,11 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     if status.mode == AccessMode::Closed {
         return cx.output.done(&status, "the cluster is already closed");
     }
+    check_replication(cx).await?;
     note(
         "VMs keep running. When the cluster is closed, nodes and clients use TLS, and every user except \
          root on a node needs a token.",
     );
-    warn(&replication_warnings(cx).await);
     if status.mode == AccessMode::Open {
         set(&cx.client, AccessMode::Switching).await?;
     }
@@ -53,10 +53,10 @@ pub async fn run(cx: &Context, typed: &Close) -> Result<(), Error> {
     Ok(())
 }
 
-/// Names the nodes whose copies need WireGuard in a closed cluster, and that do not have it.
-async fn replication_warnings(cx: &Context) -> Vec<String> {
-    let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await.unwrap_or_default();
-    let warning = |node: &Node| {
+/// Refuses if a node lacks WireGuard, which its copies need in a closed cluster.
+async fn check_replication(cx: &Context) -> Result<(), Error> {
+    let nodes: Vec<Node> = cx.client.list("/v1/nodes", &ListQuery::default()).await?;
+    let obstacle = |node: &Node| {
         let facts =
             node.replication.as_ref().filter(|of| !of.vms.is_empty() && of.trusted_address.is_none())?;
         Some(format!(
@@ -66,7 +66,11 @@ async fn replication_warnings(cx: &Context) -> Vec<String> {
             facts.no_wireguard.as_ref()?
         ))
     };
-    nodes.iter().filter_map(warning).collect()
+    let hint = "fix that first, or remove the second copies with `holm vm set VM --copies 1`";
+    nodes
+        .iter()
+        .find_map(obstacle)
+        .map_or(Ok(()), |detail| Err(Error::Failed { detail, hint: Some(hint.into()) }))
 }
 
 async fn set(client: &Client, mode: AccessMode) -> Result<AccessStatus, Error> {
