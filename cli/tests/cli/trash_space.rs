@@ -243,3 +243,18 @@ fn item_keeps_its_times_across_a_downtime() {
     let after = stored(&site, "db");
     assert_eq!((&after["created_at"], &after["expires_at"]), (&before["created_at"], &before["expires_at"]));
 }
+
+#[test]
+fn present_items_keep_their_time_when_the_policy_gets_a_shorter_one() {
+    let Some(site) = cluster(1) else { return };
+    site.good("vm create web --image debian --memory 64M --disk 1G");
+    site.good("vm delete web");
+    let expiry = || site.list("trash list").first()?["expires_at"].as_str().map(str::to_owned);
+    let first = until_some("the item is stored", expiry);
+    for time in ["1s", "off", "24h"] {
+        site.good(&format!("cluster policy set --trash {time}"));
+        assert_eq!(expiry().as_ref(), Some(&first), "{time}");
+    }
+    site.good("cluster policy set --trash 3d");
+    assert!(expiry() > Some(first));
+}

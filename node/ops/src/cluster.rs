@@ -35,6 +35,11 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
     // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
     let is_merged = policy::is_changed_by(body);
     perform(&app.raft, intent, if is_merged { Basis::Fresh } else { Basis::Local }, |state| {
+        let is_shorter = body.trash_ms.is_some_and(|ms| ms < state.policy.trash_ms);
+        if is_shorter && !state.supports(Feature::KeptTrash) && state.trash.values().any(|it| state.expiry_of(it).is_some()) {
+            return Err(Failure::new(Code::WrongState, "a shorter time would also delete the present items of the trash")
+                .hint("run `holm cluster upgrade` first, after which they keep their time, or run `holm trash empty --all-projects`"));
+        }
         Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
             lease_ttl_ms: body.lease_ttl_ms,
             margin_ms: body.margin_ms,

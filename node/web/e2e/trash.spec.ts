@@ -109,7 +109,7 @@ test('the trash is turned off, and deletions report that', async ({ page, newClu
   await expect(command(page)).toHaveText('holm cluster policy set --trash 7d');
   await cluster.sh(await command(page).innerText());
   await field(page, 'Time in the trash').fill('off');
-  await expect(page.getByRole('dialog')).toContainText('permanently deletes the items that are in the trash now');
+  await expect(page.getByRole('dialog')).toContainText('The present items keep their time');
   await submit(page, 'Save');
   await expect(page.getByRole('region', { name: 'Policy' })).toContainText('The trash is off.');
 

@@ -28,11 +28,8 @@ fn open_rollout_holds_its_disk_until_its_end() {
     roll_out(&top, UPDATE);
     top.good("rollout pause");
     assert_eq!(expire(&cell), 1);
-    cell.good("cluster policy set --trash 1h");
     until_some("the hold is shown", || cell.good("trash list").contains("after rollout 2").then_some(()));
     top.good("rollout cancel");
-    until_some("the time has begun", || cell.list("trash list")[0]["expires_at"].is_string().then_some(()));
-    cell.good("cluster policy set --trash 1s");
     until_some("the disk has expired", || cell.list("trash list").is_empty().then_some(()));
 }
 

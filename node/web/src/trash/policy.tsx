@@ -58,7 +58,6 @@ function PolicyPanel({ presentMs, mostMs }: { presentMs: number; mostMs: number 
   const [text, setText] = useState(typed(presentMs));
   const seconds = /^\s*off\s*$/i.test(text) ? 0 : parseSeconds(text);
   const trashMs = seconds !== undefined && seconds * 1000 <= mostMs ? seconds * 1000 : undefined;
-  const isShorter = trashMs !== undefined && trashMs < presentMs;
 
   async function submit(): Promise<undefined> {
     await write('patch', '/v1/policy', { body: { trash_ms: trashMs } });
@@ -72,7 +71,6 @@ function PolicyPanel({ presentMs, mostMs }: { presentMs: number; mostMs: number 
         trash: trashMs === undefined ? 'DURATION' : typed(trashMs).replace(' ', ''),
       })}
       submitLabel="Save"
-      isDestructive={isShorter}
       isBlocked={trashMs === undefined || trashMs === presentMs}
       onSubmit={submit}
     >
@@ -80,7 +78,7 @@ function PolicyPanel({ presentMs, mostMs }: { presentMs: number; mostMs: number 
         label="Time in the trash"
         value={text}
         onChange={setText}
-        help="How long the trash keeps deleted and replaced disks in all projects, or `off`."
+        help="How long the trash keeps deleted and replaced disks in all projects, or `off`. The present items keep their time."
         error={
           trashMs === undefined
             ? `Enter a duration of at most ${durationInWords(mostMs / 1000)}, such as \`12 h\` or \`7 d\`, or enter \`off\`.`
@@ -88,12 +86,6 @@ function PolicyPanel({ presentMs, mostMs }: { presentMs: number; mostMs: number 
         }
         isFirst
       />
-      {isShorter && (
-        <Callout
-          tone="bad"
-          text={`Holm permanently deletes the items that are in the trash now${trashMs === 0 ? '' : ` and older than ${durationInWords(trashMs / 1000)}`}. Items that had no record are exempt.`}
-        />
-      )}
     </FormPanel>
   );
 }

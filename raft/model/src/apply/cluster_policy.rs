@@ -56,6 +56,7 @@ impl Cx<'_> {
         // Leases of the longer ttl may still be held, also leases that no later leader knows of.
         policy.longest_ttl_ms = policy.longest_ttl_ms.max(policy.lease_ttl_ms);
         policy.revision = self.revision;
+        self.keep_expiries(policy.trash_ms);
         self.state.policy = policy;
         self.event(Kind::Policy, "cluster", "cluster", "changed", "");
         Ok(Outcome::Nothing)

@@ -4,12 +4,12 @@ use crate::apply::context::{Cx, not_found, wrong_state};
 use crate::command::{DeleteVm, DeleteVolume, EmptyTrash, PurgeVm, ReportTrash, TrashContent};
 use crate::records::guest::GuestSeed;
 use crate::records::node::Node;
-use crate::records::trash::{Cause, Evictions, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
+use crate::records::trash::{Cause, Evictions, Hold, ITEMS_MAX, SEED_BYTES_MAX, Source, Stage, TrashItem};
 use crate::records::vm::VmStatus;
 use crate::rules::names::qualified_name;
 use crate::rules::trash_removal::{Removal, node_obstacle, obstacle};
 use crate::values::codes;
-use crate::values::id::{DiskId, NodeId, TrashId, VolumeId};
+use crate::values::id::{DiskId, NodeId, Timestamp, TrashId, VolumeId};
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
@@ -58,6 +58,22 @@ impl Cx<'_> {
         let name = item.name.clone();
         self.event(Kind::Trash, id, &name, "deleted", why);
         self.discard_item(id);
+    }
+
+    /// Lets no item expire earlier when the policy gets the time `trash_ms`.
+    pub(super) fn keep_expiries(&mut self, trash_ms: u64) {
+        if !self.supports(Feature::KeptTrash) || trash_ms == self.state.policy.trash_ms {
+            return;
+        }
+        for item in Vec::from_iter(self.state.trash.values().cloned()) {
+            // The time of a held item has not begun.
+            if !matches!(item.hold, Some(Hold::Open(_))) {
+                let expiry = item.kept_since().0.saturating_add(self.state.policy.trash_ms);
+                let counts_from =
+                    Some(Timestamp(expiry.saturating_sub(trash_ms))).filter(|at| *at > item.since);
+                self.state.trash.insert(item.id, TrashItem { counts_from, ..item });
+            }
+        }
     }
 
     pub(super) fn check_no_trash_on(&self, node: &Node, confirm_node_off: bool) -> Result<(), Reason> {
