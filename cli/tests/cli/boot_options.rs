@@ -83,7 +83,7 @@ fn initramfs_is_refused_where_it_cannot_work() {
 }
 
 #[test]
-fn password_that_does_not_reach_the_guest_gets_a_warning() {
+fn password_that_does_not_reach_the_guest_is_refused() {
     let Some(site) = site() else { return };
     fs::write(site.path("password"), "correct horse").unwrap();
     let cases = [
@@ -92,16 +92,22 @@ fn password_that_does_not_reach_the_guest_gets_a_warning() {
         ("users: [{name: anna}]", true),
         ("x: &a {users: [anna]}\n<<: *a", true),
         ("vendor_data: {enabled: false}", true),
-        ("cloud_config_modules: [runcmd]", true),
+        ("password: x", true),
         ("cloud_config_modules: [runcmd, set-passwords]", false),
         ("chpasswd: {expire: false}\nusers: [default]", false),
     ];
     let create = "--image disk --memory 256M --password-file @/password";
     for (number, (text, is_ignored)) in cases.into_iter().enumerate() {
         fs::write(site.path("data"), format!("#cloud-config\n{text}\n")).unwrap();
-        let warnings = site.warnings(&format!("vm create vm{number} {create} --user-data @/data"));
-        assert_eq!(warnings.contains("the console password"), is_ignored, "{text}: {warnings}");
+        let line = format!("vm create vm{number} {create} --user-data @/data");
+        if is_ignored {
+            site.bad(&line, &["would have no effect, because the user data"]);
+        } else {
+            assert!(!site.warnings(&line).contains("the console password"), "{text}");
+        }
     }
+    fs::write(site.path("data"), "#cloud-config\ncloud_config_modules: [runcmd]\n").unwrap();
+    assert!(site.warnings(&format!("vm create doubt {create} --user-data @/data")).contains("may ignore"));
     assert!(site.warnings(&format!("vm create bare {create} --no-seed")).contains("only a rescue system"));
     fs::write(site.path("data"), "\n").unwrap();
     assert_eq!(site.run(&format!("vm create empty {create} --user-data @/data")).status.code(), Some(2));

@@ -10,7 +10,7 @@ use std::fmt;
 use serde::de::IgnoredAny;
 use serde_yaml_ng::Value;
 
-pub use self::accounts::{NO_DEFAULT_USER, omits_default_user, password_obstacle};
+pub use self::accounts::{NO_DEFAULT_USER, omits_default_user, password_doubt, password_obstacle};
 use crate::ssh_key;
 
 /// Largest user data of a VM.

@@ -26,9 +26,8 @@ pub fn omits_default_user(text: &str) -> bool {
     !has_user && !includes_default
 }
 
-/// Why the VM's console password may not reach the guest, if `text` is its user data. cloud-init's `cc_set_passwords` uses
-/// `password` only for the default user, and only if `chpasswd` lists no account.
-pub fn password_obstacle(text: &str) -> Option<&'static str> {
+/// Why the VM's console password may not reach the guest, if `text` is user data that Holm cannot judge.
+pub fn password_doubt(text: &str) -> Option<&'static str> {
     let Some(config) = parse(text) else {
         let is_script = text.trim().is_empty() || text.trim_start().starts_with("#!");
         let may_have_one = ["chpasswd", "users:", "password:", "vendor_data", "#include", "base64"]
@@ -39,6 +38,22 @@ pub fn password_obstacle(text: &str) -> Option<&'static str> {
              the console password",
         );
     };
+    let modules = Vec::from_iter(
+        ["cloud_init_modules", "cloud_config_modules"].iter().filter_map(|key| config.get(key)),
+    );
+    let sets_passwords = |list: &&Value| {
+        let names = list.as_sequence().into_iter().flatten().filter_map(|it| it.as_str().or(it[0].as_str()));
+        names.map(|name| name.replace('-', "_")).any(|name| name == "set_passwords")
+    };
+    (!modules.is_empty() && !modules.iter().any(sets_passwords)).then_some(
+        "cloud-init may ignore the console password, because the user data lists modules without `set_passwords`. Add it",
+    )
+}
+
+/// Why the VM's console password cannot reach the guest, if `text` is its user data. cloud-init's `cc_set_passwords` uses
+/// `password` only for the default user, and only if `chpasswd` lists no account.
+pub fn password_obstacle(text: &str) -> Option<&'static str> {
+    let config = parse(text)?;
     let is_given = |value: &Value| match value {
         Value::Null => false,
         Value::Sequence(items) => !items.is_empty(),
@@ -50,33 +65,14 @@ pub fn password_obstacle(text: &str) -> Option<&'static str> {
         Value::String(word) => !["true", "yes", "on", "1"].contains(&word.to_ascii_lowercase().as_str()),
         other => other.as_bool() != Some(true),
     };
-    let modules = Vec::from_iter(
-        ["cloud_init_modules", "cloud_config_modules"].iter().filter_map(|key| config.get(key)),
-    );
-    let sets_passwords = |list: &&Value| {
-        let names = list.as_sequence().into_iter().flatten().filter_map(|it| it.as_str().or(it[0].as_str()));
-        names.map(|name| name.replace('-', "_")).any(|name| name == "set_passwords")
-    };
     if is_given(&config["chpasswd"]["users"]) || is_given(&config["chpasswd"]["list"]) {
-        Some(
-            "cloud-init ignores the console password, because the user data lists accounts under `chpasswd`. Add the default \
-             user to that list",
-        )
+        Some("the user data lists accounts under `chpasswd`")
     } else if skips_vendor_data {
-        Some(
-            "cloud-init ignores the console password, because the user data turns `vendor_data` off. Remove that key",
-        )
-    } else if !modules.is_empty() && !modules.iter().any(sets_passwords) {
-        Some(
-            "cloud-init may ignore the console password, because the user data lists modules without `set_passwords`. Add it",
-        )
+        Some("the user data turns `vendor_data` off")
     } else if omits_default_user(text) {
-        Some(
-            "cloud-init ignores the console password, because the user data has `users:` without `default`. Add `- default` to \
-             the list",
-        )
+        Some("the user data has `users:` without `default`")
     } else {
-        config.get("password").map(|_| "the `password` in the user data replaces the console password")
+        config.get("password").map(|_| "the user data has its own `password`")
     }
 }
 

@@ -81,9 +81,10 @@ impl Batch {
 
     fn command(&self, state: &Model, project: &Project, body: &CreateVm) -> Result<Command> {
         let Self { ids, names, destination, is_name_per_cell } = self;
-        if let Ok(image) = images::find_for_vm(state, project.name(), "image", &body.image) {
-            seed_warnings::check_password(body, image)?;
-        }
+        seed_warnings::check_password(
+            body,
+            images::find_for_vm(state, project.name(), "image", &body.image).ok(),
+        )?;
         match *destination {
             Destination::Here => {
                 let command = create_here::to_command(state, project, ids, names, body)?;

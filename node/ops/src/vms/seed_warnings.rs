@@ -13,14 +13,19 @@ const ONLY_FOR_RESCUE: &str =
 const CHANGES_SYSTEM: &str = "the image is an existing system. If it has cloud-init, it gets new SSH host keys, a new host name and \
      new network settings. To keep them, create the VM with --no-seed";
 
-/// Refuses a console password that cannot reach the guest.
-pub(super) fn check_password(body: &CreateVm, image: &Image) -> Result<()> {
+/// Refuses a console password that cannot reach the guest. Only a cell may know the image.
+pub(super) fn check_password(body: &CreateVm, image: Option<&Image>) -> Result<()> {
     if body.password_hash.is_none() || body.no_seed || body.restore.is_some() {
         return Ok(());
     }
-    let why = if image.properties.get(OS_TYPE).is_some_and(|os| os.eq_ignore_ascii_case("windows")) {
+    let os = image.and_then(|image| image.properties.get(OS_TYPE));
+    let why = if os.is_some_and(|os| os.eq_ignore_ascii_case("windows")) {
         "Windows cannot use the hash of a password".to_owned()
-    } else if image.kind == ImageKind::Kernel && body.user_data.is_none() {
+    } else if let Some(why) = body.user_data.as_deref().and_then(user_data::password_obstacle) {
+        format!("{why}. Change the user data if you need it")
+    } else if let Some(image) =
+        image.filter(|image| image.kind == ImageKind::Kernel && body.user_data.is_none())
+    {
         format!("image `{}` is a kernel, whose guest gets a seed only with user data", image.name)
     } else {
         return Ok(());
@@ -39,7 +44,7 @@ pub(super) fn of_request(body: &CreateVm, image: Option<&Image>) -> Vec<String> 
     let is_set = |key| image.is_some_and(|image| guests::is_set(&image.properties, key));
     let mut warnings = Vec::from_iter((is_set(OVA_NO_SEED) && !is_set(FROM_VM)).then_some(CHANGES_SYSTEM));
     if let Some(hash) = &body.password_hash {
-        warnings.extend(body.user_data.as_deref().and_then(user_data::password_obstacle));
+        warnings.extend(body.user_data.as_deref().and_then(user_data::password_doubt));
         warnings.extend(password::warning(hash.trim()));
     }
     let kernel = image.filter(|image| image.kind == ImageKind::Kernel);
