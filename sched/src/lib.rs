@@ -22,7 +22,7 @@ pub use questions::explain::{Explanation, at_its_turn, explain};
 pub use questions::forecast::{Forecast, forecast, n_plus_one_when_settled};
 pub use questions::rebalance::rebalance;
 pub use questions::what_if::{WhatIf, what_if};
-pub use questions::{cell_summary, explain, ignored, rebalance, what_if};
+pub use questions::{cell_summary, explain, ignored, ignored_rule, rebalance, what_if};
 pub use rules::filter::Filter;
 pub use rules::host::Host;
 pub use rules::policy::Policy;

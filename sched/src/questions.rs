@@ -10,4 +10,4 @@ pub mod risk;
 pub mod what_if;
 
 pub use cell_summary::cell_summary;
-pub use ignored::ignored;
+pub use ignored::{ignored, ignored_rule};

@@ -332,19 +332,22 @@ async fn images_are_isolated_by_id_and_kept_while_the_policy_names_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn request_that_a_disabled_filter_ignores_is_answered_with_a_warning() {
+async fn request_that_a_disabled_filter_ignores_is_refused() {
     let daemon = furnished().await;
     let words = "the request for a node near `10.0.0.0/8` has no effect, because the filter SimpleCidrAffinity is \
                  disabled. To enable it, run `holm scheduler set --enable SimpleCidrAffinity`";
     let near = |name: &str| vm(name, json!({"near": "10.0.0.0/8"}));
-    let dry = daemon.post("/v1/vms?dry_run=true", near("a")).await.expect(200).json;
-    assert_eq!(dry["warnings"], json!([words]));
-    let created = daemon.post("/v1/vms", near("a")).await.expect(202).json;
-    assert_eq!(created["warnings"], json!([words]));
     let mut many = near("b");
     many["count"] = json!(2);
-    let created = daemon.post("/v1/vms", many).await.expect(202).json;
-    assert_eq!(created["warnings"], json!([words]), "once for the batch");
+    for (path, body) in [("/v1/vms?dry_run=true", near("a")), ("/v1/vms", near("a")), ("/v1/vms", many)] {
+        assert_eq!(daemon.post(path, body).await.expect(409).json["detail"], words);
+    }
+    let filters = daemon.get("/v1/scheduler").await.expect(200).json["filters"].clone();
+    let mut with_near = filters.as_array().unwrap().clone();
+    with_near.push(json!("SimpleCidrAffinity"));
+    daemon.put("/v1/scheduler", json!({"filters": with_near})).await.expect(200);
+    daemon.post("/v1/vms", near("a")).await.expect(202);
+    daemon.put("/v1/scheduler", json!({"filters": filters})).await.expect(200);
     let explained = daemon.get("/v1/vms/a/explain").await.expect(200).json;
     assert_eq!(explained["warnings"], json!([words]));
     let plain = daemon.post("/v1/vms", vm("c", json!({}))).await.expect(202).json;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use holm_model::State;
 use holm_model::extra_specs::{self, AGGREGATES, CAPABILITIES, TRAIT};
+use holm_model::scheduling::Scheduling;
 use holm_model::vm::VmSpec;
 
 use crate::rules::filters::{ComputeCapabilities, ImageProperties};
@@ -17,23 +18,45 @@ const OWN_PREFIXES: [&str; 4] = ["archive_sha256", "holm:", "ova_", "vma_"];
 
 /// A sentence for each filter that `spec` needs and the policy does not ask, and one for the keys that nothing reads.
 pub fn ignored(state: &State, spec: &VmSpec) -> Vec<String> {
-    let is_off = |filter: &&str| !state.scheduler.filters.iter().any(|on| on == filter);
-    let asked = asked(state, spec).into_iter().filter_map(|(filter, what)| Some((filter, what?)));
-    let off = asked.filter(|(filter, _)| is_off(filter)).map(|(filter, what)| {
-        format!(
-            "the request for {what} has no effect, because the filter {filter} is disabled. To enable it, \
-             run `holm scheduler set --enable {filter}`"
-        )
-    });
+    let off = disabled(state, wished(&spec.scheduling).into_iter().chain(asked(state, spec)));
     // Flavors made before such keys were refused may still have them.
     let unread = keys(&spec.extra_specs, |key| !extra_specs::is_read(key));
     off.chain(unread.map(|keys| format!("the flavor requests {keys}, which Holm ignores"))).collect()
 }
 
-/// The filters that read requests of the VM itself and that can be off, each with the VM's request, if it has one.
-fn asked(state: &State, spec: &VmSpec) -> [(&'static str, Option<String>); 10] {
-    let wish = &spec.scheduling;
+/// The first of the VM's own placement rules whose filter is disabled.
+pub fn ignored_rule(state: &State, wish: &Scheduling) -> Option<String> {
+    disabled(state, wished(wish)).next()
+}
+
+/// A filter that can be off, with the VM's request, if it has one.
+type Request = (&'static str, Option<String>);
+
+fn disabled(state: &State, requests: impl IntoIterator<Item = Request>) -> impl Iterator<Item = String> {
+    let off =
+        requests.into_iter().filter(|(filter, _)| !state.scheduler.filters.iter().any(|on| on == filter));
+    off.filter_map(|(filter, what)| {
+        Some(format!(
+            "the request for {} has no effect, because the filter {filter} is disabled. To enable it, \
+             run `holm scheduler set --enable {filter}`",
+            what?
+        ))
+    })
+}
+
+fn wished(wish: &Scheduling) -> [Request; 5] {
     let some = |any: bool, what: &str| any.then(|| what.to_owned());
+    [
+        ("AvailabilityZone", wish.availability_zone.as_ref().map(|zone| format!("the zone `{zone}`"))),
+        ("NodeSelector", some(!wish.node_selector.is_empty(), "node labels")),
+        ("SameHost", some(!wish.same_host.is_empty(), "the same node as other VMs")),
+        ("DifferentHost", some(!wish.different_host.is_empty(), "a different node from other VMs")),
+        ("SimpleCidrAffinity", wish.near.as_ref().map(|near| format!("a node near `{near}`"))),
+    ]
+}
+
+/// The requests of the VM's flavor and image.
+fn asked(state: &State, spec: &VmSpec) -> [Request; 5] {
     let of_flavor = |scope: &str| keys(&spec.extra_specs, |key| key.starts_with(scope));
     let of_image = |is: fn(&str) -> bool| keys(&spec.image_properties, is);
     // A key without a scope is about a fact where a node has it, and else about aggregates.
@@ -42,11 +65,6 @@ fn asked(state: &State, spec: &VmSpec) -> [(&'static str, Option<String>); 10] {
     let facts = keys(&spec.extra_specs, |key| key.starts_with(CAPABILITIES) || is_fact(key));
     let of_aggregates = keys(&spec.extra_specs, |key| key.starts_with(AGGREGATES) || is_of_aggregates(key));
     [
-        ("AvailabilityZone", wish.availability_zone.as_ref().map(|zone| format!("the zone `{zone}`"))),
-        ("NodeSelector", some(!wish.node_selector.is_empty(), "node labels")),
-        ("SameHost", some(!wish.same_host.is_empty(), "the same node as other VMs")),
-        ("DifferentHost", some(!wish.different_host.is_empty(), "a different node from other VMs")),
-        ("SimpleCidrAffinity", wish.near.as_ref().map(|near| format!("a node near `{near}`"))),
         ("ComputeCapabilities", facts),
         ("AggregateExtraSpecs", of_aggregates),
         ("Traits", of_flavor(TRAIT).or_else(|| of_image(|key| key.starts_with(TRAIT)))),

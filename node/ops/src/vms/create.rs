@@ -5,7 +5,7 @@ use holm_model::access::AccessRole;
 use holm_model::reply::Outcome;
 use holm_model::{Command, State as Model, VmId, command, limits, names};
 use holm_node_base::app::{App, Shared};
-use holm_sched::ignored;
+use holm_sched::{ignored, ignored_rule};
 use uuid::Uuid;
 
 use super::create_in_cell::{self, Destination, permitted_destination};
@@ -88,11 +88,26 @@ impl Batch {
         match *destination {
             Destination::Here => {
                 let command = create_here::to_command(state, project, ids, names, body)?;
-                create_here::check_minimums(state, &command).map(|()| command)
+                create_here::check_minimums(state, &command)?;
+                if body.restore.is_none() {
+                    check_effect(state, &command)?;
+                }
+                Ok(command)
             }
             cells => create_in_cell::to_command(state, project, ids, names, body, cells, *is_name_per_cell),
         }
     }
+}
+
+/// Refuses a placement rule that the scheduler would ignore.
+fn check_effect(state: &Model, command: &Command) -> Result<()> {
+    let vm = match command {
+        Command::CreateVm(vm) => Some(vm),
+        Command::CreateVms(batch) => batch.items.first(),
+        _ => None,
+    };
+    let ignored = vm.and_then(|vm| ignored_rule(state, &vm.scheduling));
+    ignored.map_or(Ok(()), |detail| Err(Failure::new(Code::WrongState, detail)))
 }
 
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
