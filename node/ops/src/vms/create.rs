@@ -3,17 +3,18 @@
 use holm_api::{Code, CreateVm, Explanation, RefusedVm};
 use holm_model::access::AccessRole;
 use holm_model::reply::Outcome;
-use holm_model::{Command, State as Model, VmId, command, limits, names};
+use holm_model::{Actor, Command, State as Model, VmId, command, limits, names};
 use holm_node_base::app::{App, Shared};
 use holm_sched::{ignored, ignored_rule};
 use uuid::Uuid;
 
 use super::create_in_cell::{self, Destination, permitted_destination};
-use super::{create_here, guest, iso, metadata, publish, seed_warnings};
+use super::{create_here, guest, iso, metadata, publish, readiness, seed_warnings};
 use crate::admission::{Admitted, perform_admitted};
 use crate::placement::dry_run;
 use crate::placement::explain_cells::preview;
 use crate::placement::refusals::{none_created, refused_vm};
+use crate::placement::trial_state::state_after;
 use crate::{
     Accepted, Basis, Build, Failure, Intent, Project, READ_TIMEOUT, Result, Snapshot, checked_name, images,
     perform, replication, run_blocking,
@@ -90,7 +91,7 @@ impl Batch {
                 let command = create_here::to_command(state, project, ids, names, body)?;
                 create_here::check_minimums(state, &command)?;
                 if body.restore.is_none() {
-                    check_effect(state, &command)?;
+                    check_effect(state, project, &command)?;
                 }
                 Ok(command)
             }
@@ -99,15 +100,23 @@ impl Batch {
     }
 }
 
-/// Refuses a placement rule that the scheduler would ignore.
-fn check_effect(state: &Model, command: &Command) -> Result<()> {
+/// Refuses a placement rule that the scheduler would ignore, and a readiness check that could not pass.
+fn check_effect(state: &Model, project: &Project, command: &Command) -> Result<()> {
     let vm = match command {
         Command::CreateVm(vm) => Some(vm),
         Command::CreateVms(batch) => batch.items.first(),
         _ => None,
     };
-    let ignored = vm.and_then(|vm| ignored_rule(state, &vm.scheduling));
-    ignored.map_or(Ok(()), |detail| Err(Failure::new(Code::WrongState, detail)))
+    let Some(vm) = vm else { return Ok(()) };
+    if let Some(detail) = ignored_rule(state, &vm.scheduling) {
+        return Err(Failure::new(Code::WrongState, detail));
+    }
+    let Some(check) = &vm.readiness else { return Ok(()) };
+    // Apply chooses the interfaces, and reports its own refusals.
+    let actor = Actor { name: String::new(), project: project.name().to_owned() };
+    let after =
+        state_after(state, actor, command.clone()).ok().filter(|(after, _)| after.vms.contains_key(&vm.id));
+    after.map_or(Ok(()), |(after, _)| readiness::check_can_pass(&after, vm.id, check))
 }
 
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.
@@ -145,7 +154,7 @@ pub async fn explain(app: &App, intent: &Intent, body: &CreateVm) -> Result<(Sna
         run_blocking(move || dry_run::explain(&published.state, actor, &project, command, &ids, &names))
             .await??
     } else {
-        let (after, _) = crate::placement::trial_state::state_after(snapshot.state(), actor, command)?;
+        let (after, _) = state_after(snapshot.state(), actor, command)?;
         let first = ids.iter().find_map(|id| after.cells.vms().get(id));
         let first = first.ok_or_else(|| Failure::new(Code::Internal, "the request would not create a VM"))?;
         preview(&after, &intent.project, first, app.raft.now())
@@ -197,7 +206,7 @@ pub async fn admit(
             warnings.extend(seed_warnings::of(state, vm, body));
         }
         warnings.extend(metadata::protection_warning(vm));
-        warnings.extend(super::readiness::warning(state, vm));
+        warnings.extend(readiness::warning(state, vm));
         warnings.extend(super::screen_setting::node_warning(state, vm));
         warnings.extend(replication::disk_loss_warning(vm));
         warnings.extend(replication::plain_text_warning(state, vm));

@@ -35,6 +35,18 @@ pub fn obstacle(state: &State, vm: VmId, check: &Readiness) -> Option<&'static s
     }
 }
 
+/// Refuses a new check that has an [`obstacle`]. An empty one removes the check.
+pub fn check_can_pass(state: &State, vm: VmId, check: &Readiness) -> crate::Result<()> {
+    let obstacle =
+        obstacle(state, vm, check).filter(|_| *check != Readiness::default() && check.validate().is_ok());
+    obstacle.map_or(Ok(()), |why| {
+        Err(Failure::new(Code::WrongState, why)
+            .field("readiness")
+            .hint("attach such an interface first, or change the check"))
+    })
+}
+
+/// For a check that a restore or a site file sets, whose interface can follow later.
 pub fn warning(state: &State, vm: &Vm) -> Option<String> {
     obstacle(state, vm.id, vm.spec.readiness.as_ref()?).map(str::to_owned)
 }

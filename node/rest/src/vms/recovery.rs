@@ -8,7 +8,7 @@ use holm_macros::documented;
 use holm_model::reply::Outcome;
 use holm_node_base::app::{App, Shared};
 use holm_node_ops::admission::Admitted;
-use holm_node_ops::vms::{lost, settings};
+use holm_node_ops::vms::{lost, readiness, settings};
 use holm_node_ops::{Failure, Intent, Result};
 use holm_node_server::{Answer, Change, MatchHeader, Named, NoBody, Route, WriteHeaders, route};
 use holm_raft::Published;
@@ -36,6 +36,10 @@ pub fn routes() -> Vec<Route> {
 async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) -> Result<Answer<Vm>> {
     let Change { body, intent } = change;
     let before = app.raft.state();
+    if let Some(check) = &body.readiness {
+        let current = intent.read(&app.raft).await?;
+        readiness::check_can_pass(&current.state, intent.project.find_vm(&current.state, &name)?.id, check)?;
+    }
     let admitted = settings::update(&app, &intent, &name, &body).await?;
     render(&app, &intent, StatusCode::OK, &before, admitted)
 }
