@@ -330,7 +330,8 @@ impl Planner<'_> {
         }
         let allowed_cold = cold.filter(|_| self.migration.allows_cold);
         // The last attempt is a cold one if that is allowed, because a live migration that failed once usually fails again.
-        let live = outlook.destination.filter(|_| allowed_cold.is_none() || !self.attempts.is_last(vm.id));
+        let live =
+            outlook.destination.filter(|_| allowed_cold.is_none() || !self.attempts.prefers_cold(vm.id));
         let chosen = live.map(|to| (to, outlook.is_live)).or(allowed_cold.map(|to| (to, false)));
         chosen.ok_or_else(|| {
             let kind = if outlook.source_refusal.is_some() {

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use holm_model::command::{Command, ReleaseCause, SetNodeDrain, SetVmPolicies};
+use holm_model::command::{Command, FailMigration, ReleaseCause, SetNodeDrain, SetVmPolicies};
 use holm_model::flavor::Size;
 use holm_model::group::GroupPolicy;
 use holm_model::node::DrainPinned;
@@ -383,4 +383,19 @@ fn a_group_for_which_no_host_has_room_stays_as_a_whole() {
     cluster.drain(1, DrainPinned::Keep);
     assert_eq!(decide(&cluster), []);
     assert!(next(&cluster).iter().all(|(vm, next)| vms.contains(vm) && *next == "stuck"));
+}
+
+#[test]
+fn guest_is_not_stopped_for_disks_that_could_not_be_copied() {
+    for third in [MEDIUM, FULL] {
+        let mut cluster = Cluster::of(&[MEDIUM, MEDIUM, third]);
+        let vm = cluster.failover_on(1, SMALL_VM);
+        cluster.drain(1, DrainPinned::Stop);
+        cluster.control();
+        let operation = cluster.record(vm).operation.unwrap();
+        let reason = holm_model::codes::transfer_of_disks_failed(&"web", &"n2", &"no space");
+        cluster.done(Command::FailMigration(FailMigration { operation, reason, restart: false }));
+        cluster.control();
+        assert_eq!(is_live(&cluster, vm), Some(true));
+    }
 }
