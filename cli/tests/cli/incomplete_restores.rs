@@ -393,3 +393,16 @@ fn risks_count_the_backup_of_an_evacuated_vm() {
     let risks = String::from_utf8(site.run("risk list -o json").stdout).unwrap();
     assert!(risks.contains("nas") && !risks.contains("no intact backup"), "{risks}");
 }
+
+#[test]
+fn latest_disk_stays_although_the_trash_is_off() {
+    let Some(site) = site(3) else { return };
+    site.good("cluster policy set --trash off");
+    create(&site, "db --node n3");
+    write(&site, "db", b"late");
+    lose_n3(&site);
+    run(&site, &["vm evacuate db --confirm-node-off", "dev up"]);
+    until("the node has returned", || site.json("node show n3")["up"] == true);
+    run(&site, &["vm delete db", "trash restore db"]);
+    assert_eq!(read(&site, "db"), *b"late");
+}

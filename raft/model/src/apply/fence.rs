@@ -145,9 +145,6 @@ impl Cx<'_> {
             self.record_loss(&vm);
         }
         self.lose_claim(&mut vm);
-        if self.supports(Feature::AwaitedLosses) {
-            self.keep_left_disks(self.revision);
-        }
         if vm.status == VmStatus::Deleting {
             self.forget_vm(&vm);
             return Ok(Outcome::Vm(c.vm));

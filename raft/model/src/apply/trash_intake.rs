@@ -214,7 +214,9 @@ impl Cx<'_> {
         if !has_files && !matches!(item.source, Source::Copy { .. } | Source::Trash) {
             return;
         }
-        if item.cause != Cause::Lost && (self.state.policy.trash_ms == 0 || !item.keeps) {
+        let is_awaited = item.vm.as_ref().is_some_and(|vm| self.state.vault.lost.contains_key(&vm.id));
+        item.is_newer = self.supports(Feature::AwaitedLosses) && is_awaited && item.is_left_behind();
+        if item.cause != Cause::Lost && !item.is_newer && (self.state.policy.trash_ms == 0 || !item.keeps) {
             (item.keeps, item.vm) = (false, None);
         }
         if !self.state.trash.contains_key(&item.id) {

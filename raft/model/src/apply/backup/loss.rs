@@ -83,22 +83,14 @@ impl Cx<'_> {
         self.state.vault.lost.remove(&vm);
     }
 
-    /// Keeps the disks that evacuations have left since `revision`, because their nodes may return with them.
-    pub(in crate::apply) fn keep_left_disks(&mut self, revision: Revision) {
-        let left = self.state.trash.values().filter(|item| item.began >= revision && item.is_left_behind());
-        for item in Vec::from_iter(left.cloned()) {
-            self.state.trash.insert(item.id, TrashItem { is_newer: true, ..item });
-        }
-    }
-
     /// Finds the disks that the evacuations of an upgraded cluster have left. Its losses have only their times.
     pub(in crate::apply) fn record_existing_left_disks(&mut self) {
-        self.keep_left_disks(Revision(0));
-        for item in self.state.trash.values().filter(|item| item.is_newer) {
+        for item in Vec::from_iter(self.state.trash.values().filter(|item| item.is_left_behind()).cloned()) {
             let loss = item.vm.as_ref().and_then(|vm| self.state.vault.lost.get_mut(&vm.id));
             if let Some(loss) = loss.filter(|loss| loss.at <= item.since) {
                 loss.revision = loss.revision.max(Some(item.began));
             }
+            self.state.trash.insert(item.id, TrashItem { is_newer: true, ..item });
         }
     }
 
