@@ -406,3 +406,17 @@ fn latest_disk_stays_although_the_trash_is_off() {
     run(&site, &["vm delete db", "trash restore db"]);
     assert_eq!(read(&site, "db"), *b"late");
 }
+
+#[test]
+fn vm_with_a_new_disk_names_the_disk_that_has_returned() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n3");
+    lose_n3(&site);
+    run(
+        &site,
+        &["vm evacuate db --confirm-node-off", "vm set db --disk-loss recreate", "vm start db", "dev up"],
+    );
+    until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
+    let shown = site.good("vm show db");
+    assert!(shown.contains("holm trash restore"), "{shown}");
+}

@@ -122,13 +122,14 @@ pub fn left_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
 pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     state.vault.lost.get(&vm.id).filter(|loss| loss.had_data && vm.status != VmStatus::Deleting)?;
     let name = qualified_name(&vm.project, &vm.name);
+    let next = || match left_disk(state, vm) {
+        Some(item) => codes::advice_left_disk(&name, &item.id.to_string()),
+        None => advice(state, vm),
+    };
     Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
         Some((operation, _)) => codes::lost_vm_restoring(&name, &operation.id),
-        None if stays_empty(state, vm) => {
-            let left = left_disk(state, vm).map(|item| codes::advice_left_disk(&name, &item.id.to_string()));
-            codes::lost_vm_empty(&name, &left.unwrap_or_else(|| advice(state, vm)))
-        }
-        None => codes::lost_vm_new_disk(&name, &advice(state, vm)),
+        None if stays_empty(state, vm) => codes::lost_vm_empty(&name, &next()),
+        None => codes::lost_vm_new_disk(&name, &next()),
     })
 }
 
