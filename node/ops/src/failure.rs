@@ -179,7 +179,7 @@ impl From<Reason> for Failure {
                 new(Code::InUse).hint("first remove these nodes from the aggregate")
             }
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
-                "move these VMs with `holm vm migrate VM` or `holm node drain NODE`, and delete the VMs that remain. \
+                "move these VMs with `holm vm migrate VM` or `holm node drain NODE --migrate`, and delete the VMs that remain. \
                  If the machine is permanently off, `holm node remove NODE --confirm-node-off` (REST: \
                  `?confirm_node_off=true`) abandons them",
             ),

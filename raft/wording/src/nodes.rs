@@ -24,7 +24,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     (
         "replaced_node_is_up",
         "node `{node}` is up, and only a node that is permanently off can be replaced. Switch it off, or remove it \
-         with `holm node drain {node}` and `holm node remove {node}`",
+         with `holm node drain {node} --migrate` and `holm node remove {node}`",
     ),
     ("demoted_surplus", "no longer a voter, because the cluster has enough voters"),
     ("demoted_down", "no longer a voter, because the node does not respond"),

@@ -130,7 +130,7 @@ fn check(old: &Node, lost: &[String], confirm_node_off: bool) -> Result<(), Erro
         return Err(Error::Failed {
             detail: format!("node {name} is up. You can replace only a node that is permanently off"),
             hint: Some(format!(
-                "to remove a working node, run `holm node drain {name}` and then `holm node remove {name}`"
+                "to remove a working node, run `holm node drain {name} --migrate` and then `holm node remove {name}`"
             )),
         });
     }
