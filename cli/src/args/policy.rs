@@ -47,7 +47,7 @@ pub struct Set {
     /// The bytes per second that each resynchronisation or verification of copies uses at most, for example `50M`.
     #[arg(long, value_name = "SIZE", value_parser = bytes_per_s)]
     pub resync_bandwidth: Option<u64>,
-    /// How long the trash keeps deleted and replaced disks, or `off`. This also applies to the items that it has now.
+    /// How long the trash keeps deleted and replaced disks, or `off`. A shorter time applies only to new items.
     #[arg(long, value_name = "DURATION", value_parser = trash_ms)]
     pub trash: Option<u64>,
     /// The subnet of a dedicated link that carries the replication of disks in plain text, for example `10.9.0.0/24`, or

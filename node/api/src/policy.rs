@@ -63,7 +63,7 @@ pub struct PatchClusterPolicy {
     pub autostart_wait_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub migrations_per_node: Option<u32>,
-    /// How long the trash keeps disks, including those that it has now. 0 turns it off.
+    /// How long the trash keeps disks. 0 turns it off. A shorter time applies only to new items.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<u64>,
     /// If true, a node neither starts without its address nor takes a new one.

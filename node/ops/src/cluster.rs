@@ -3,6 +3,8 @@
 use holm_api::{BeginFreeze, Code, PatchClusterPolicy, SetAccess};
 use holm_model::access::AccessRole;
 use holm_model::command::{self, RaiseVersion};
+use holm_model::trash::{Stage, TrashItem};
+use holm_model::trash_removal::{Removal, obstacle};
 use holm_model::version::{CLUSTER_VERSION, Feature};
 use holm_model::{Command, limits};
 use holm_node_base::app::App;
@@ -35,10 +37,20 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
     // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
     let is_merged = policy::is_changed_by(body);
     perform(&app.raft, intent, if is_merged { Basis::Fresh } else { Basis::Local }, |state| {
-        let is_shorter = body.trash_ms.is_some_and(|ms| ms < state.policy.trash_ms);
-        if is_shorter && !state.supports(Feature::KeptTrash) && state.trash.values().any(|it| state.expiry_of(it).is_some()) {
-            return Err(Failure::new(Code::WrongState, "a shorter time would also delete the present items of the trash")
-                .hint("run `holm cluster upgrade` first, after which they keep their time, or run `holm trash empty --all-projects`"));
+        let now = app.raft.now();
+        let would_expire = |item: &TrashItem| {
+            body.trash_ms.is_some_and(|ms| now.since_ms(item.kept_since()) >= ms)
+                && item.keeps
+                && item.stage != Stage::Deleting
+                && obstacle(state, item, Removal::Emptying).is_none()
+                && !state.has_expired(item, now)
+        };
+        if !state.supports(Feature::KeptTrash) && state.trash.values().any(would_expire) {
+            return Err(Failure::new(
+                Code::WrongState,
+                "this time would delete items that are in the trash now",
+            )
+            .hint("run `holm cluster upgrade` first. The items then keep their time"));
         }
         Ok(Command::SetClusterPolicy(command::SetClusterPolicy {
             lease_ttl_ms: body.lease_ttl_ms,

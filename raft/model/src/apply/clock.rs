@@ -109,8 +109,8 @@ impl Cx<'_> {
                 if let Some(Hold::Undoable(at) | Hold::Ended(at)) = &mut item.hold {
                     *at = moved(*at, by_ms);
                 }
-            } else if by_ms > 0 && now.since_ms(item.kept_since()) >= trash_ms {
-                item.counts_from = Some(moved(item.kept_since(), by_ms).min(now));
+            } else if by_ms > 0 && now.0 >= item.kept_since().0.saturating_add(trash_ms) {
+                item.counts_from = Some(moved(item.kept_since(), by_ms));
             }
         }
         for (node, mut evictions) in self.state.alerts.evictions.clone() {

@@ -198,6 +198,19 @@ fn clock_moves_only_an_expiry_that_it_would_pass() {
 }
 
 #[test]
+fn downtime_ends_no_item_that_has_outlived_the_policy() {
+    const DAY: u64 = 24 * 3_600_000;
+    for (by_ms, expiry) in [(DAY / 2, 1 + DAY), (3 * DAY, 1 + 4 * DAY)] {
+        let (mut state, item) = deleted();
+        let off = SetClusterPolicy { trash_ms: Some(0), ..SetClusterPolicy::default() };
+        tell(&mut state, Command::SetClusterPolicy(off)).unwrap();
+        let leadership = state.leadership.unwrap().revision;
+        tell(&mut state, Command::SetClock(SetClock { leadership, by_ms: by_ms.cast_signed() })).unwrap();
+        assert_eq!(state.expiry_of(&state.trash[&item]), Some(Timestamp(expiry)));
+    }
+}
+
+#[test]
 fn clock_that_is_set_back_moves_no_date() {
     let (mut state, item) = deleted();
     let (before, leadership) = (state.trash[&item].clone(), state.leadership.unwrap().revision);
