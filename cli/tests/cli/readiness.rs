@@ -138,7 +138,11 @@ fn site_file_and_options_change_the_same_check() {
     ] {
         site.bad(&format!("vm set web --readiness {check}"), &[cause]);
     }
-    for line in ["vm set web", "vm create other --image disk --memory 64M"] {
+    assert!(
+        site.warnings("vm set web --readiness port=80,address=192.0.2.9").contains("an interface on a LAN")
+    );
+    site.good("vm create running --image disk --memory 64M");
+    for line in ["vm set running", "vm create other --image disk --memory 64M"] {
         site.bad(&format!("{line} --readiness port=80,address=192.0.2.9"), &["an interface on a LAN"]);
     }
 }

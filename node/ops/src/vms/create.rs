@@ -114,9 +114,8 @@ fn check_effect(state: &Model, project: &Project, command: &Command) -> Result<(
     let Some(check) = &vm.readiness else { return Ok(()) };
     // Apply chooses the interfaces, and reports its own refusals.
     let actor = Actor { name: String::new(), project: project.name().to_owned() };
-    let after =
-        state_after(state, actor, command.clone()).ok().filter(|(after, _)| after.vms.contains_key(&vm.id));
-    after.map_or(Ok(()), |(after, _)| readiness::check_can_pass(&after, vm.id, check))
+    let Ok((after, _)) = state_after(state, actor, command.clone()) else { return Ok(()) };
+    after.vms.get(&vm.id).map_or(Ok(()), |vm| readiness::check_can_pass(&after, vm, check))
 }
 
 /// Creates the VMs of a request. Returns when their records are durable, and the VMs are in BUILD.

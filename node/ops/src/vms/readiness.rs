@@ -9,7 +9,7 @@ use holm_api::Code;
 use holm_model::network::NetworkKind;
 use holm_model::port::Port;
 use holm_model::readiness::{Attempt, Readiness};
-use holm_model::vm::Vm;
+use holm_model::vm::{Vm, WantPower};
 use holm_model::{State, VmId};
 use holm_node_base::app::{App, chain};
 use holm_vmm::hypervisor::Error;
@@ -35,18 +35,18 @@ pub fn obstacle(state: &State, vm: VmId, check: &Readiness) -> Option<&'static s
     }
 }
 
-/// Refuses a new check that has an [`obstacle`]. An empty one removes the check.
-pub fn check_can_pass(state: &State, vm: VmId, check: &Readiness) -> crate::Result<()> {
-    let obstacle =
-        obstacle(state, vm, check).filter(|_| *check != Readiness::default() && check.validate().is_ok());
-    obstacle.map_or(Ok(()), |why| {
+/// Refuses a new check that has an [`obstacle`], unless the VM is off. An empty one removes the check.
+pub fn check_can_pass(state: &State, vm: &Vm, check: &Readiness) -> crate::Result<()> {
+    let is_used =
+        vm.power.want == WantPower::On && *check != Readiness::default() && check.validate().is_ok();
+    obstacle(state, vm.id, check).filter(|_| is_used).map_or(Ok(()), |why| {
         Err(Failure::new(Code::WrongState, why)
             .field("readiness")
             .hint("attach such an interface first, or change the check"))
     })
 }
 
-/// For a check that a restore or a site file sets, whose interface can follow later.
+/// A VM that is off or restored can still get its interface.
 pub fn warning(state: &State, vm: &Vm) -> Option<String> {
     obstacle(state, vm.id, vm.spec.readiness.as_ref()?).map(str::to_owned)
 }

@@ -38,7 +38,7 @@ async fn patch(State(app): State<Shared>, name: Named, change: Change<PatchVm>) 
     let before = app.raft.state();
     if let Some(check) = &body.readiness {
         let current = intent.read(&app.raft).await?;
-        readiness::check_can_pass(&current.state, intent.project.find_vm(&current.state, &name)?.id, check)?;
+        readiness::check_can_pass(&current.state, intent.project.find_vm(&current.state, &name)?, check)?;
     }
     let admitted = settings::update(&app, &intent, &name, &body).await?;
     render(&app, &intent, StatusCode::OK, &before, admitted)
