@@ -63,6 +63,7 @@ test('a dead node is reported, evacuated and removed from another node', async (
   await expect.poll(() => cluster.vm('web')).toMatchObject({ status: 'SHUTOFF', node: null });
 
   await chooseFromMenu(pageHead(page), 'Remove');
+  await field(page, 'n3 is powered off, and stays off permanently').check();
   await submit(page, 'Remove n3');
   await expect(page.getByRole('main').getByRole('listitem')).toHaveCount(2);
 

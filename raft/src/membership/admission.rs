@@ -8,7 +8,8 @@ use holm_model::command::{AddMember, AddNode, Admission, AdmitNode};
 use holm_model::message_pack;
 use holm_model::node::Node;
 use holm_model::secret::Digest;
-use holm_model::version::CLUSTER_VERSION;
+use holm_model::trash_removal::node_obstacle;
+use holm_model::version::{CLUSTER_VERSION, Feature};
 use holm_model::{Actor, ClusterId, Command, IdempotencyKey, Kind, Outcome, Proposal, Reason, Reply, State};
 use holm_wording::Worded;
 
@@ -45,6 +46,11 @@ impl Core {
                     request.name
                 )));
             };
+            let refusal = node_obstacle(&current.state, old, wishes.confirm_node_off);
+            if let Some(refusal) = refusal.filter(|_| !old.up && !current.state.supports(Feature::KeptTrash))
+            {
+                return Err(JoinRefused::Rejected(refusal.worded()));
+            }
             Some(Replacement { node: old.id, confirm_node_off: wishes.confirm_node_off })
         } else {
             None
