@@ -311,6 +311,9 @@ async fn closing_a_cluster_from_afar_logs_the_operator_in_first() {
             access("switching", (looks > 1).then_some(fingerprint.as_str()), looks > 0)
         }
         (_, "/v1/cluster") => cluster(&address),
+        (_, target) if target.starts_with("/v1/nodes?") => {
+            Act::json(200, &json!({"items": [], "next": null, "revision": 7}))
+        }
         _ => Act::problem(404, "no_such_route", "there is no such path"),
     });
     let plain = plain.await;
