@@ -258,3 +258,26 @@ fn present_items_keep_their_time_when_the_policy_gets_a_shorter_one() {
     site.good("cluster policy set --trash 3d");
     assert!(expiry() > Some(first));
 }
+
+#[test]
+fn dry_runs_fail_if_no_destination_has_the_space() {
+    let Some(small) = Small::new("dry_runs_fail_if_no_destination_has_the_space", 3, "vms") else { return };
+    let site = &small.site;
+    site.good("node cordon n1");
+    site.good("node cordon n3");
+    site.good("vm create far --image debian --memory 64M --disk 1G");
+    File::options().write(true).open(site.disk("far")).unwrap().write_all_at(&noise(16 << 20), 0).unwrap();
+    site.good("node uncordon n1");
+    let lines = ["vm migrate far --dry-run", "node drain n2 --migrate --dry-run"];
+    for line in lines {
+        until_some(line, || site.run(line).status.success().then_some(()));
+    }
+    leave_above_floor(&small.disk, 8 * MIB);
+    for line in lines {
+        let output = site.run(line);
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert!(output.status.code() == Some(1) && text.contains("node n1 has only"), "{line}: {text}");
+    }
+    site.good("node uncordon n3");
+    site.good(lines[1]);
+}

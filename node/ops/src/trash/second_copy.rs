@@ -3,7 +3,7 @@
 use holm_api::{Code, text};
 use holm_model::node::Node;
 use holm_model::vm::Vm;
-use holm_model::{State, VmId};
+use holm_model::{NodeId, State, VmId};
 use holm_node_base::app::App;
 use holm_vmm::storage::RestoreSpace;
 
@@ -19,11 +19,7 @@ pub async fn check(app: &App, state: &State, vm: &Vm) -> Result<()> {
     if nodes.is_empty() {
         return Ok(());
     }
-    let source = match home == app.raft.node_id() {
-        true => Some(own_source(app, vm.id).await?),
-        false => space::of_other_node(app, state, home, &format!("?vm={}", vm.id)).await?,
-    };
-    let Some(needed_bytes) = source.map(|it| it.source_bytes) else { return Ok(()) };
+    let Some(needed_bytes) = data_bytes(app, state, vm.id, home).await? else { return Ok(()) };
     for node in nodes {
         let space = space::space_of(app, state, node.id, None).await?;
         if let Some(space) = space.filter(|it| it.usable_bytes < needed_bytes) {
@@ -38,6 +34,15 @@ pub async fn check(app: &App, state: &State, vm: &Vm) -> Result<()> {
         }
     }
     Ok(())
+}
+
+/// The data in the disks of `vm` on `home`. None if that node cannot measure it.
+pub(crate) async fn data_bytes(app: &App, state: &State, vm: VmId, home: NodeId) -> Result<Option<u64>> {
+    let source = match home == app.raft.node_id() {
+        true => Some(own_source(app, vm).await?),
+        false => space::of_other_node(app, state, home, &format!("?vm={vm}")).await?,
+    };
+    Ok(source.map(|it| it.source_bytes))
 }
 
 /// Measures this node, with the disks of `vm` as the source.

@@ -4,8 +4,9 @@
 //! impossible migration therefore never becomes an operation. The leader repeats these checks when it reserves the destination.
 
 mod plan;
+pub mod space;
 
-use holm_api::{Code, Consistency, MigrateVm, MigrationPlan};
+use holm_api::{Code, Consistency, MigrateVm, MigrationObstacle, MigrationPlan};
 use holm_model::access::AccessRole;
 use holm_model::actions::{self, VmAction};
 use holm_model::command::BeginMigration;
@@ -85,6 +86,12 @@ pub async fn dry_run(
         } else {
             let disks = disk_cost::measure(app, state, vm).await?;
             plan::add_cost(&mut plan, state, vm, &command.request, &disks);
+            let to = plan.to.as_ref().or(plan.cold_alternative.as_ref()).and_then(|to| state.find_node(to));
+            if let Some(to) = to
+                && let Some(message) = space::shortage(app, state, to, 0, disks.data_bytes).await?
+            {
+                plan::refuse(&mut plan, vm, MigrationObstacle { node: Some(to.name.clone()), message });
+            }
         }
     }
     Ok((read, plan))

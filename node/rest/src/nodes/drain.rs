@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{
     BeginMaintenance, Code, Consistency, DrainAction, DrainNode, DrainProgress, DrainQuery, Node, Operation,
-    ReadQuery,
+    ReadQuery, RemainingMigration,
 };
 use holm_macros::documented;
 use holm_model::reply::Kind;
@@ -16,6 +16,7 @@ use holm_model::workflow::Task;
 use holm_model::{State as Model, VmId, node, switch_off};
 use holm_node_base::app::Shared;
 use holm_node_ops::nodes::find;
+use holm_node_ops::vms::migrate::space::without_space;
 use holm_node_ops::{self as ops, Failure, Result, Snapshot, run_blocking};
 use holm_node_server::{Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
 
@@ -55,7 +56,7 @@ async fn drain(
     if query.dry_run {
         holm_node_base::audit::notes::dry_run();
         let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body).await?;
-        let forecast = run_blocking(move || forecast(&after, &name.0)).await??;
+        let forecast = Box::pin(forecast(&app, after, name.0)).await?;
         return Ok(Answer::read(&snapshot, forecast).into_response());
     }
     let accepted = ops::nodes::drain::begin(&app, &intent, &name, &body).await?;
@@ -122,7 +123,7 @@ async fn begin_maintenance(
     if query.dry_run {
         holm_node_base::audit::notes::dry_run();
         let (snapshot, after) = ops::nodes::drain::simulate(&app, &intent, &name, &body.drain()).await?;
-        let forecast = run_blocking(move || forecast(&after, &name.0)).await??;
+        let forecast = Box::pin(forecast(&app, after, name.0)).await?;
         return Ok(Answer::read(&snapshot, DrainProgress { maintenance: true, ..forecast }).into_response());
     }
     let accepted = ops::nodes::drain::begin_maintenance(&app, &intent, &name, &body).await?;
@@ -165,9 +166,27 @@ async fn return_vms(
 }
 
 /// The result of a dry run. `after` is the state in which the drain has just begun.
-fn forecast(after: &Model, name: &str) -> Result<DrainProgress> {
-    let node = find(after, name)?;
-    let plan = progress(after, node, true)?;
+async fn forecast(app: &Shared, after: Model, name: String) -> Result<DrainProgress> {
+    let (planned, planned_name) = (after.clone(), name.clone());
+    let mut plan = run_blocking(move || progress(&planned, find(&planned, &planned_name)?, true)).await??;
+    let (after, node) = (&after, find(&after, &name)?);
+    let moving = plan.left.iter().filter(|vm| vm.next == DrainAction::Moves);
+    let moves: Vec<_> =
+        moving.filter_map(|vm| Some((VmId(vm.id), after.find_node(vm.to.as_ref()?)?))).collect();
+    let mut reasons = without_space(app, after, node, &moves).await?;
+    let fallback = plan.migration.as_ref().and_then(|it| it.fallback);
+    for vm in &mut plan.left {
+        let Some(reason) = reasons.remove(&VmId(vm.id)) else { continue };
+        let running = vm.migration.as_ref().is_some_and(|it| it.running);
+        vm.next = match fallback {
+            None => DrainAction::Stuck,
+            Some(node::DrainPinned::Stop) if running => DrainAction::Stops,
+            Some(_) => DrainAction::Kept,
+        };
+        vm.to = None;
+        vm.migration =
+            Some(RemainingMigration { running, reason: Some(reason), ..RemainingMigration::default() });
+    }
     let leaving = plan.left.iter().filter(|vm| !matches!(vm.next, DrainAction::Stuck | DrainAction::Kept));
     let advice = switch_off::forecast(after, node, &leaving.map(|vm| VmId(vm.id)).collect());
     Ok(DrainProgress { since: None, dry_run: true, switch_off: Some(maintenance::shown(&advice)), ..plan })

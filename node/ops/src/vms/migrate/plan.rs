@@ -73,6 +73,13 @@ pub fn add_cost(plan: &mut MigrationPlan, state: &State, vm: &Vm, request: &Migr
     }
 }
 
+/// Adds an obstacle that also prevents a cold migration.
+pub fn refuse(plan: &mut MigrationPlan, vm: &Vm, obstacle: MigrationObstacle) {
+    plan.obstacles.insert(0, obstacle);
+    (plan.to, plan.cold_alternative) = (None, None);
+    plan.summary = summary(plan, vm);
+}
+
 /// Adds the amount of data to the plan of a replicated VM, whose destination already has its disks and snapshots.
 pub fn add_cost_without_disks(plan: &mut MigrationPlan, vm: &Vm) {
     let memory_bytes = if plan.live { vm.spec.size.memory_mib << 20 } else { 0 };
