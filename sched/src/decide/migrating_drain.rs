@@ -323,15 +323,16 @@ impl Planner<'_> {
         });
         let elsewhere = elsewhere.filter(|it| it.destination.is_some());
         let outlook = elsewhere.unwrap_or_else(|| outlook(&self.after, vm, &request));
-        let cold = outlook.cold_destination.filter(|_| outlook.is_live);
+        let cold = outlook.cold_destination.filter(|_| {
+            outlook.is_live && (outlook.destination.is_none() || !self.attempts.has_failed_on_disks(vm.id))
+        });
         let hindrance = |kind, reason| Hindrance { kind, reason, can_migrate_cold: cold.is_some() };
         if let Some((kind, reason)) = self.attempts.exhausted(vm.id) {
             return Err(hindrance(kind, reason));
         }
         let allowed_cold = cold.filter(|_| self.migration.allows_cold);
         // The last attempt is a cold one if that is allowed, because a live migration that failed once usually fails again.
-        let live =
-            outlook.destination.filter(|_| allowed_cold.is_none() || !self.attempts.prefers_cold(vm.id));
+        let live = outlook.destination.filter(|_| allowed_cold.is_none() || !self.attempts.is_last(vm.id));
         let chosen = live.map(|to| (to, outlook.is_live)).or(allowed_cold.map(|to| (to, false)));
         chosen.ok_or_else(|| {
             let kind = if outlook.source_refusal.is_some() {

@@ -31,18 +31,19 @@ impl Attempts {
         Self(by_vm)
     }
 
-    /// Whether the next attempt for `vm` is its last, and stopping the guest may help. That does not help if its disks could not
-    /// be copied, for example to a full node.
-    pub fn prefers_cold(&self, vm: VmId) -> bool {
-        let is_of_disks = |attempt: &Operation| match attempt.end.as_ref().map(|end| &end.result) {
-            Some(OperationResult::MigrationFailed { reason }) => {
+    /// Whether the next attempt for `vm` is its last.
+    pub fn is_last(&self, vm: VmId) -> bool {
+        self.0.get(&vm).is_some_and(|attempts| attempts.len() + 1 >= ATTEMPTS_MAX)
+    }
+
+    /// Whether the disks of `vm` could not be copied, for example to a full node. Stopping the guest does not help then.
+    pub fn has_failed_on_disks(&self, vm: VmId) -> bool {
+        self.0.get(&vm).into_iter().flatten().filter_map(|it| it.end.as_ref()).any(|end| match &end.result {
+            OperationResult::MigrationFailed { reason } => {
                 reason.as_coded().is_some_and(|it| it.code() == "transfer_of_disks_failed")
             }
             _ => false,
-        };
-        self.0
-            .get(&vm)
-            .is_some_and(|attempts| attempts.len() + 1 >= ATTEMPTS_MAX && !attempts.iter().any(is_of_disks))
+        })
     }
 
     /// The destinations of the attempts for `vm`.
