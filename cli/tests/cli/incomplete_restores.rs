@@ -418,5 +418,5 @@ fn vm_with_a_new_disk_names_the_disk_that_has_returned() {
     );
     until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
     let shown = site.good("vm show db");
-    assert!(shown.contains("holm trash restore"), "{shown}");
+    assert!(shown.contains("holm trash restore") && !shown.contains("holm vm delete"), "{shown}");
 }

@@ -165,9 +165,13 @@ fn check_snapshots(state: &State, item: &TrashItem, body: &RestoreTrash) -> Resu
         item.name,
         names.join(", ")
     );
+    let first = match keeps_ms(state) {
+        Some(_) => "",
+        None => "turn the trash on with `holm cluster policy set --trash 24h`, ",
+    };
     let keep = vm.map(|vm| {
         format!(
-            "to get them back, move the present VM to the trash with `holm vm delete {}{}`, and run `holm trash restore {}`. \
+            "to get them back, {first}move the present VM to the trash with `holm vm delete {}{}`, and run `holm trash restore {}`. \
              Otherwise, ",
             vm.name,
             project_option(&vm.project),
@@ -378,6 +382,10 @@ mod tests {
         let copy = RestoreTrash { name: Some("copy".into()), ..RestoreTrash::default() };
         assert!(check_snapshots(&state, &item, &copy).is_err(), "the VM exists, so the item becomes a copy");
         assert!(check_snapshots(&state, &TrashItem { snapshots: Vec::new(), ..item.clone() }, &copy).is_ok());
+
+        state.policy.trash_ms = 0;
+        let hint = check_snapshots(&state, &item, &copy).unwrap_err().hint.unwrap();
+        assert!(hint.contains("turn the trash on"), "the advised deletion must keep the present VM: {hint}");
 
         let discarding = RestoreTrash { discard_snapshots: true, ..copy.clone() };
         assert!(check_snapshots(&state, &item, &discarding).is_ok());

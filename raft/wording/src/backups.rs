@@ -167,6 +167,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "Its node has returned, so the trash has its latest root disk. To use that, run `holm vm delete {vm}` and `holm trash restore \
          {item}`. To restore an older backup instead, first keep the disk as another VM with `holm trash restore {item} --name NAME`",
     ),
+    (
+        "advice_left_disk_as_copy",
+        "Its node has returned, so the trash has the lost root disk. To get that as another VM, run `holm trash restore {item} --name NAME`",
+    ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),
     (
         "advice_excluded_volume",

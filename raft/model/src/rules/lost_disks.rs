@@ -123,7 +123,8 @@ pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     state.vault.lost.get(&vm.id).filter(|loss| loss.had_data && vm.status != VmStatus::Deleting)?;
     let name = qualified_name(&vm.project, &vm.name);
     let next = || match left_disk(state, vm) {
-        Some(item) => codes::advice_left_disk(&name, &item.id.to_string()),
+        Some(item) if stays_empty(state, vm) => codes::advice_left_disk(&name, &item.id.to_string()),
+        Some(item) => codes::advice_left_disk_as_copy(&item.id.to_string()),
         None => advice(state, vm),
     };
     Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
