@@ -48,7 +48,7 @@ pub async fn run(cx: &Context, typed: &Remove) -> Result<(), Error> {
     }
     Err(Error::Failed {
         detail: format!("node {} was removed, but its machine must stay on", typed.node),
-        hint: Some("follow the advice in the warnings. `holm cluster status` lists the voters".into()),
+        hint: Some("follow the advice in the warnings".into()),
     })
 }
 
