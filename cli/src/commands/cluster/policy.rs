@@ -50,7 +50,7 @@ async fn set(cx: &Context, typed: &Set) -> Result<(), Error> {
         ));
     }
     sentences.extend(typed.trash.map(|ms| match ms {
-        0 => "the trash is off, and the nodes delete its items".to_owned(),
+        0 => "the trash is off. Its present items keep their time".to_owned(),
         ms => format!(
             "the trash keeps disks for {}",
             holm_api::text::span(std::time::Duration::from_millis(ms))
