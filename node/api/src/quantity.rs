@@ -112,7 +112,8 @@ pub fn ambiguous_rate(text: &str) -> Option<String> {
 
 /// Why new input must not have a value such as `4.01E+12` or `#####`. Spreadsheets save a long number as they show it.
 pub fn shortened_number(variable: &str, value: &str) -> Option<String> {
-    let is_shortened = value.to_ascii_uppercase().contains("E+")
+    let is_shortened = value.contains(['E', 'e'])
+        && value.contains(['+', '.', ','])
         && value.trim().replace(',', ".").parse::<f64>().is_ok()
         || value.len() >= 3 && value.chars().all(|c| c == '#');
     is_shortened.then(|| {

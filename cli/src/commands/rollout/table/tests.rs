@@ -66,7 +66,7 @@ fn row_is_never_left_out_silently() {
 
 #[test]
 fn shortened_numbers_are_refused() {
-    for value in ["4.01E+12", "4,01E+12", "#####"] {
+    for value in ["4.01E+12", "4.01E12", "4,01E+12", "#####"] {
         assert!(read(format!("cell;id\na;{value}")).is_err(), "{value}");
     }
     assert!(read("cell;id\nd;4012345678901\ne;LTE+5\nf;#ff0000").is_ok());
