@@ -23,7 +23,8 @@ pub fn membership(observed: &Observations) -> Vec<Finding> {
     let finding = |health: &Health| {
         let message = format!(
             "{} was removed from the cluster. Use another node to check the cluster. To add this host \
-             again, stop holmd on it, and then run `holmd reset` and `holmd join`",
+             again, stop holmd on it, and then run `holmd reset` and `holmd join`. Leave it on as long as `holm node remove` \
+             reports that it still votes",
             health.node
         );
         Finding::new("membership", Level::Wrong, message)
