@@ -272,12 +272,14 @@ fn dry_runs_fail_if_no_destination_has_the_space() {
     for line in lines {
         until_some(line, || site.run(line).status.success().then_some(()));
     }
-    leave_above_floor(&small.disk, 8 * MIB);
+    // The disk alone would fit.
+    site.good("snapshot create far before");
+    leave_above_floor(&small.disk, 24 * MIB);
     for line in lines {
         let output = site.run(line);
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         assert!(output.status.code() == Some(1) && text.contains("node n1 has only"), "{line}: {text}");
     }
     site.good("node uncordon n3");
-    site.good(lines[1]);
+    assert_eq!(site.json(lines[1])["left"][0]["to"], "n3");
 }

@@ -88,7 +88,8 @@ pub async fn dry_run(
             plan::add_cost(&mut plan, state, vm, &command.request, &disks);
             let to = plan.to.as_ref().or(plan.cold_alternative.as_ref()).and_then(|to| state.find_node(to));
             if let Some(to) = to
-                && let Some(message) = space::shortage(app, state, to, 0, disks.data_bytes).await?
+                && let Some(message) =
+                    space::Budget::default().take(app, state, vm, disks.data_bytes, to.id).await?
             {
                 plan::refuse(&mut plan, vm, MigrationObstacle { node: Some(to.name.clone()), message });
             }

@@ -8,7 +8,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use holm_api::{
     BeginMaintenance, Code, Consistency, DrainAction, DrainNode, DrainProgress, DrainQuery, Node, Operation,
-    ReadQuery, RemainingMigration,
+    ReadQuery,
 };
 use holm_macros::documented;
 use holm_model::reply::Kind;
@@ -16,7 +16,7 @@ use holm_model::workflow::Task;
 use holm_model::{State as Model, VmId, node, switch_off};
 use holm_node_base::app::Shared;
 use holm_node_ops::nodes::find;
-use holm_node_ops::vms::migrate::space::without_space;
+use holm_node_ops::vms::migrate::space::fits;
 use holm_node_ops::{self as ops, Failure, Result, Snapshot, run_blocking};
 use holm_node_server::{Answer, Change, MatchHeader, Named, NoBody, Query, Route, WriteHeaders, route};
 
@@ -172,21 +172,8 @@ async fn forecast(app: &Shared, after: Model, name: String) -> Result<DrainProgr
     let (after, node) = (&after, find(&after, &name)?);
     let moving = plan.left.iter().filter(|vm| vm.next == DrainAction::Moves);
     let moves: Vec<_> =
-        moving.filter_map(|vm| Some((VmId(vm.id), after.find_node(vm.to.as_ref()?)?))).collect();
-    let mut reasons = without_space(app, after, node, &moves).await?;
-    let fallback = plan.migration.as_ref().and_then(|it| it.fallback);
-    for vm in &mut plan.left {
-        let Some(reason) = reasons.remove(&VmId(vm.id)) else { continue };
-        let running = vm.migration.as_ref().is_some_and(|it| it.running);
-        vm.next = match fallback {
-            None => DrainAction::Stuck,
-            Some(node::DrainPinned::Stop) if running => DrainAction::Stops,
-            Some(_) => DrainAction::Kept,
-        };
-        vm.to = None;
-        vm.migration =
-            Some(RemainingMigration { running, reason: Some(reason), ..RemainingMigration::default() });
-    }
+        moving.filter_map(|vm| Some((VmId(vm.id), after.find_node(vm.to.as_ref()?)?.id))).collect();
+    migrating_drain::add_fits(after, &mut plan, fits(app, after, node.id, &moves).await);
     let leaving = plan.left.iter().filter(|vm| !matches!(vm.next, DrainAction::Stuck | DrainAction::Kept));
     let advice = switch_off::forecast(after, node, &leaving.map(|vm| VmId(vm.id)).collect());
     Ok(DrainProgress { since: None, dry_run: true, switch_off: Some(maintenance::shown(&advice)), ..plan })

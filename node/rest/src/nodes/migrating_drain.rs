@@ -1,17 +1,20 @@
 //! The plan of a drain, as REST shows it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api as api;
-use holm_model::State;
-use holm_model::node::{Drain, Node};
+use holm_model::node::{Drain, DrainPinned, Node};
 use holm_model::operation::{DEFAULT_MAX_PAUSE_MS, MigrationCause, Operation, OperationResult};
 use holm_model::switch_off::may_run;
+use holm_model::{State, VmId};
 use holm_node_ops::placement::convert::host_reason;
 use holm_node_ops::placement::downtime;
+use holm_node_ops::vms::migrate::space::Fit;
 use holm_node_ops::{node_name, vm_name};
 use holm_sched::migrating_drain::{self, Departure, Status, Step};
 use holm_wording::Worded;
+
+const UNTIL_UNCORDON: &str = "until the node is uncordoned";
 
 /// The options and the state of a drain that migrates all VMs, and the VMs that remain.
 pub fn progress(
@@ -39,6 +42,34 @@ pub fn progress(
         api::RemainingVm { refusals, ..remaining(state, drain, departure) }
     });
     (shown, left.collect())
+}
+
+/// Corrects the plan of a dry run by the free space of its destinations.
+pub fn add_fits(state: &State, plan: &mut api::DrainProgress, mut fits: BTreeMap<VmId, Fit>) {
+    let fallback = plan.migration.as_ref().and_then(|it| it.fallback);
+    for vm in &mut plan.left {
+        let details = vm.migration.get_or_insert_default();
+        match fits.remove(&VmId(vm.id)) {
+            None => {}
+            Some(Fit::To(node)) => vm.to = Some(node_name(state, node)),
+            Some(Fit::Unknown(reason)) => details.reason = Some(reason),
+            Some(Fit::Nowhere(reason)) => {
+                (vm.next, details.downtime) = match fallback {
+                    None => (api::DrainAction::Stuck, None),
+                    Some(DrainPinned::Stop) if details.running => {
+                        (api::DrainAction::Stops, Some(UNTIL_UNCORDON.to_owned()))
+                    }
+                    Some(_) => (api::DrainAction::Kept, None),
+                };
+                (vm.to, details.live, details.reason) = (None, None, Some(reason));
+            }
+        }
+    }
+    let is_idle =
+        plan.left.iter().all(|vm| matches!(vm.next, api::DrainAction::Stuck | api::DrainAction::Kept));
+    if let Some(options) = &mut plan.migration {
+        options.blocked = is_idle && plan.left.iter().any(|vm| vm.next == api::DrainAction::Stuck);
+    }
 }
 
 fn has_restarted_cold(operation: &Operation, node: &Node, drain: Drain) -> bool {
@@ -73,7 +104,7 @@ fn downtime_of(state: &State, drain: Drain, Departure { vm, step }: &Departure<'
         Step::Migrates { is_live: true, .. } => live(),
         Step::Migrating { .. } | Step::Migrates { .. } | Step::Restarts { .. } => cold(),
         Step::Waits | Step::AwaitsCopy(_) if vm.is_on() && vm.recovery.vacate.is_none() => live(),
-        Step::Stops(_) => "until the node is uncordoned".to_owned(),
+        Step::Stops(_) => UNTIL_UNCORDON.to_owned(),
         Step::Waits | Step::AwaitsCopy(_) | Step::Stopping | Step::Stays(_) | Step::Blocked(_) => {
             return None;
         }

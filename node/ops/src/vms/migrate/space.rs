@@ -3,61 +3,95 @@
 use std::collections::BTreeMap;
 
 use holm_api::text;
-use holm_model::node::Node;
-use holm_model::{State, VmId};
+use holm_model::operation::MigrationRequest;
+use holm_model::vm::Vm;
+use holm_model::{NodeId, State, VmId};
 use holm_node_base::app::App;
+use holm_sched::migration::outlook;
+use holm_vmm::storage::RestoreSpace;
 
-use crate::Result;
 use crate::restores::space::space_of;
 use crate::trash::second_copy::data_bytes;
+use crate::{Result, node_name};
 
-/// Why `node` cannot take `needed_bytes` after `planned_bytes`. None if it can.
-pub(super) async fn shortage(
-    app: &App,
-    state: &State,
-    node: &Node,
-    planned_bytes: u64,
-    needed_bytes: u64,
-) -> Result<Option<String>> {
-    let space = space_of(app, state, node.id, None).await?;
-    let left_bytes = space.map(|it| it.usable_bytes.saturating_sub(planned_bytes));
-    Ok(left_bytes.filter(|left| *left < needed_bytes).map(|left| {
-        format!(
+/// The free space of nodes, less the VMs that a dry run has planned for them. Each node is measured once.
+#[derive(Default)]
+pub(super) struct Budget(BTreeMap<NodeId, Option<RestoreSpace>>);
+
+impl Budget {
+    /// Plans `vm` for `node`, or returns why its disks and snapshots do not fit there.
+    pub async fn take(
+        &mut self,
+        app: &App,
+        state: &State,
+        vm: &Vm,
+        disk_bytes: u64,
+        node: NodeId,
+    ) -> Result<Option<String>> {
+        if !self.0.contains_key(&node) {
+            self.0.insert(node, space_of(app, state, node, None).await?);
+        }
+        let Some(Some(space)) = self.0.get_mut(&node) else { return Ok(None) };
+        let snapshots = state.snapshots_of(vm).map(|it| space.cost_of_copy(it.data_bytes));
+        let needed_bytes = disk_bytes + snapshots.sum::<u64>();
+        if let Some(left_bytes) = space.usable_bytes.checked_sub(needed_bytes) {
+            space.usable_bytes = left_bytes;
+            return Ok(None);
+        }
+        Ok(Some(format!(
             "the disks need {}, and node {} has only {} available. To free space there, run `holm trash empty`, or delete \
              snapshots or images",
             text::bytes(needed_bytes),
-            node.name,
-            text::bytes(left)
-        )
-    }))
+            node_name(state, node),
+            text::bytes(space.usable_bytes)
+        )))
+    }
 }
 
-/// The VMs that cannot leave `from`, because their planned node and every other one lack the space.
-pub async fn without_space(
+/// What the free space means for a move of a drain.
+#[derive(Clone)]
+pub enum Fit {
+    To(NodeId),
+    Nowhere(String),
+    /// A node could not be measured, for this reason.
+    Unknown(String),
+}
+
+/// Checks the moves that a drain of `from` has planned. It stops at a node that does not respond, which the drain can outlast.
+pub async fn fits(app: &App, state: &State, from: NodeId, moves: &[(VmId, NodeId)]) -> BTreeMap<VmId, Fit> {
+    let (mut budget, mut fits, mut unknown) = (Budget::default(), BTreeMap::new(), None);
+    for &(id, to) in moves {
+        // The destination of a VM with two copies has its disks already.
+        let Some(vm) = state.vms.get(&id).filter(|vm| vm.mirror.is_none()) else { continue };
+        let found = match unknown.clone() {
+            Some(unknown) => unknown,
+            None => fit(app, state, &mut budget, vm, from, to)
+                .await
+                .unwrap_or_else(|failure| unknown.insert(Fit::Unknown(failure.detail)).clone()),
+        };
+        fits.insert(id, found);
+    }
+    fits
+}
+
+/// Like the drain, it tries the planned node and then the scheduler's next choice.
+async fn fit(
     app: &App,
     state: &State,
-    from: &Node,
-    moves: &[(VmId, &Node)],
-) -> Result<BTreeMap<VmId, String>> {
-    let (mut planned, mut stuck) = (BTreeMap::new(), BTreeMap::new());
-    'vms: for &(vm, to) in moves {
-        // The destination of a VM with two copies has its disks already.
-        if state.vms.get(&vm).is_none_or(|vm| vm.mirror.is_some()) {
-            continue;
-        }
-        let Some(needed_bytes) = data_bytes(app, state, vm, from.id).await? else { continue };
-        let is_other = |it: &&Node| it.up && it.enabled && !it.witness && ![from.id, to.id].contains(&it.id);
-        let nodes: Vec<&Node> = [to].into_iter().chain(state.nodes.values().filter(is_other)).collect();
-        let mut first = None;
-        for node in nodes {
-            let planned_bytes = planned.entry(node.id).or_insert(0);
-            let Some(reason) = shortage(app, state, node, *planned_bytes, needed_bytes).await? else {
-                *planned_bytes += needed_bytes;
-                continue 'vms;
-            };
-            first.get_or_insert(reason);
-        }
-        stuck.extend(first.map(|reason| (vm, reason)));
+    budget: &mut Budget,
+    vm: &Vm,
+    from: NodeId,
+    to: NodeId,
+) -> Result<Fit> {
+    let Some(bytes) = data_bytes(app, state, vm.id, from).await? else { return Ok(Fit::To(to)) };
+    let Some(reason) = budget.take(app, state, vm, bytes, to).await? else { return Ok(Fit::To(to)) };
+    let mut others = state.clone();
+    if let Some(mut node) = others.nodes.get_mut(&to) {
+        node.enabled = false;
     }
-    Ok(stuck)
+    let next = outlook(&others, vm, &MigrationRequest::default());
+    Ok(match next.destination.or(next.cold_destination) {
+        Some(next) if budget.take(app, state, vm, bytes, next).await?.is_none() => Fit::To(next),
+        _ => Fit::Nowhere(reason),
+    })
 }
