@@ -420,3 +420,12 @@ fn vm_with_a_new_disk_names_the_disk_that_has_returned() {
     let shown = site.good("vm show db");
     assert!(shown.contains("holm trash restore") && !shown.contains("holm vm delete"), "{shown}");
 }
+
+#[test]
+fn trash_with_items_gets_no_shorter_time_before_the_upgrade() {
+    let Some(site) = before_upgrade(1) else { return };
+    create(&site, "db");
+    site.good("vm delete db");
+    site.bad("cluster policy set --trash 1h", &["`holm cluster upgrade`"]);
+    run(&site, &["cluster policy set --trash 3d", "cluster upgrade", "cluster policy set --trash 1h"]);
+}

@@ -37,18 +37,16 @@ pub async fn set_policy(app: &App, intent: &Intent, body: &PatchClusterPolicy) -
     // The command replaces all settings for replicated disks, so it must not apply to another policy than the merged one.
     let is_merged = policy::is_changed_by(body);
     perform(&app.raft, intent, if is_merged { Basis::Fresh } else { Basis::Local }, |state| {
-        let now = app.raft.now();
         let would_expire = |item: &TrashItem| {
-            body.trash_ms.is_some_and(|ms| now.since_ms(item.kept_since()) >= ms)
+            body.trash_ms.is_some_and(|ms| ms < state.policy.trash_ms)
                 && item.keeps
                 && item.stage != Stage::Deleting
                 && obstacle(state, item, Removal::Emptying).is_none()
-                && !state.has_expired(item, now)
         };
         if !state.supports(Feature::KeptTrash) && state.trash.values().any(would_expire) {
             return Err(Failure::new(
                 Code::WrongState,
-                "this time would delete items that are in the trash now",
+                "a shorter time would also apply to the items that are in the trash now",
             )
             .hint("run `holm cluster upgrade` first. The items then keep their time"));
         }
