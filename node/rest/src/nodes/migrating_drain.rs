@@ -52,7 +52,10 @@ pub fn add_fits(state: &State, plan: &mut api::DrainProgress, mut fits: BTreeMap
         match fits.remove(&VmId(vm.id)) {
             None => {}
             Some(Fit::To(node)) => vm.to = Some(node_name(state, node)),
-            Some(Fit::Unknown(reason)) => details.reason = Some(reason),
+            Some(Fit::Unknown(reason)) => {
+                details.downtime =
+                    details.downtime.take().map(|it| format!("{it}. The move may fail: {reason}"));
+            }
             Some(Fit::Nowhere(reason)) => {
                 (vm.next, details.downtime) = match fallback {
                     None => (api::DrainAction::Stuck, None),
