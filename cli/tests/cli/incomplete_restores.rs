@@ -429,3 +429,21 @@ fn trash_with_items_gets_no_shorter_time_before_the_upgrade() {
     site.bad("cluster policy set --trash 1h", &["`holm cluster upgrade`"]);
     run(&site, &["cluster policy set --trash 3d", "cluster upgrade", "cluster policy set --trash 1h"]);
 }
+
+#[test]
+fn lost_vm_names_the_disk_that_a_migration_has_left() {
+    let Some(site) = site(3) else { return };
+    create(&site, "db --node n1");
+    write(&site, "db", b"sale");
+    run(&site, &["vm set db --any-node", "vm migrate db --node n3"]);
+    until("the trash has the disk", || site.list("trash list").iter().any(|it| it["status"] == "stored"));
+    let item = site.list("trash list")[0].clone();
+    let restore = format!("trash restore {} --name", item["id"].as_str().unwrap());
+    lose_n3(&site);
+    site.good("node remove n3 --confirm-node-off");
+    site.bad("vm start db", &[&restore]);
+    site.good("vm accept-loss db");
+    assert!(site.list("trash list")[0]["expires_at"].as_str() > item["expires_at"].as_str());
+    site.good(&format!("{restore} earlier"));
+    assert_eq!(read(&site, "earlier"), *b"sale");
+}

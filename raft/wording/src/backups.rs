@@ -171,6 +171,11 @@ pub const TEXTS: &[(&str, &str)] = &[
         "advice_left_disk_as_copy",
         "Its node has returned, so the trash has the lost root disk. To get that as another VM, run `holm trash restore {item} --name NAME`",
     ),
+    (
+        "advice_migrated_disk",
+        "{advice}. The trash has its root disk from before a migration. To get that as another VM, run `holm trash restore {item} \
+         --name NAME`",
+    ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),
     (
         "advice_excluded_volume",

@@ -118,6 +118,17 @@ pub fn left_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
     state.trash.values().find(is_own)
 }
 
+/// The latest root disk that a migration of `vm` has left in the trash.
+pub fn migrated_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
+    let is_own = |item: &&TrashItem| {
+        (item.cause, item.stage) == (Cause::Migrated, Stage::Stored)
+            && item.root().is_some()
+            && item.vm.as_ref().is_some_and(|it| it.id == vm.id)
+    };
+    let latest = state.trash.values().filter(is_own).max_by_key(|item| item.began);
+    latest.filter(|_| state.supports(Feature::AwaitedLosses))
+}
+
 /// Describes the loss that `vm` has had, with the ways out. None if it awaits no data.
 pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     state.vault.lost.get(&vm.id).filter(|loss| loss.had_data && vm.status != VmStatus::Deleting)?;
@@ -125,7 +136,10 @@ pub fn describe(state: &State, vm: &Vm) -> Option<Message> {
     let next = || match left_disk(state, vm) {
         Some(item) if stays_empty(state, vm) => codes::advice_left_disk(&name, &item.id.to_string()),
         Some(item) => codes::advice_left_disk_as_copy(&item.id.to_string()),
-        None => advice(state, vm),
+        None => match migrated_disk(state, vm) {
+            Some(item) => codes::advice_migrated_disk(&advice(state, vm), &item.id.to_string()),
+            None => advice(state, vm),
+        },
     };
     Some(match state.awaited_restore(vm).filter(|_| !needs_node(state, vm)) {
         Some((operation, _)) => codes::lost_vm_restoring(&name, &operation.id),

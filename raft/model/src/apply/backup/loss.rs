@@ -8,7 +8,7 @@ use crate::records::operation::RestoreDisks;
 use crate::records::trash::{Cause, TrashItem};
 use crate::records::vm::{Fault, RestoredVolume, Vm, VmStatus, WantPower};
 use crate::records::volume::{Volume, VolumeFile};
-use crate::rules::lost_disks::{is_empty, needs_node};
+use crate::rules::lost_disks::{is_empty, migrated_disk, needs_node};
 use crate::rules::required_node::{RequiredNode, required_node};
 use crate::values::id::{Revision, VmId, VolumeId};
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -80,6 +80,12 @@ impl Cx<'_> {
     }
 
     pub(in crate::apply) fn end_loss(&mut self, vm: VmId) {
+        // The loss has kept this item, which gets its whole time from now on.
+        let lost = self.state.vms.get(&vm).filter(|_| self.state.vault.lost.contains_key(&vm));
+        if let Some(item) = lost.and_then(|vm| migrated_disk(self.state, vm)).cloned() {
+            let counts_from = item.counts_from.max(Some(self.at));
+            self.state.trash.insert(item.id, TrashItem { counts_from, ..item });
+        }
         self.state.vault.lost.remove(&vm);
     }
 
@@ -106,7 +112,8 @@ impl Cx<'_> {
         let mut vm = self.vm(id)?;
         check_expected(expected, vm.revision)?;
         // A user who gives up the disks has not been shown the missing parts yet.
-        if self.state.vault.lost.remove(&id).is_some() {
+        if self.state.vault.lost.contains_key(&id) {
+            self.end_loss(id);
             self.event(Kind::Vm, id, &vm.name, "loss-accepted", "");
             self.put_vm(vm);
         } else if !std::mem::take(&mut vm.recovery.hold.missing).is_empty() {

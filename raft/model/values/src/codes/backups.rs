@@ -54,6 +54,7 @@ codes! {
     advice_no_backup();
     advice_left_disk(vm, item);
     advice_left_disk_as_copy(item);
+    advice_migrated_disk(advice, item);
     advice_excluded_volume(volume, backup, vm, disk, project);
     advice_excluded_volume_unsaved(volume, project);
     advice_single_volume(backup, vm, disk, project);
