@@ -91,6 +91,7 @@ pub async fn dry_run(
                 && let Some(message) =
                     space::Budget::default().take(app, state, vm, disks.data_bytes, to.id).await?
             {
+                let message = format!("{message}. To try another node, add --node");
                 plan::refuse(&mut plan, vm, MigrationObstacle { node: Some(to.name.clone()), message });
             }
         }
