@@ -34,3 +34,4 @@ pub use self::departure::Departure;
 pub use self::error::Error;
 pub use self::receiver::receive;
 pub use self::sender::{Round, Sender};
+pub use self::writer::headroom_bytes;

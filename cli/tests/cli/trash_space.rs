@@ -272,9 +272,9 @@ fn dry_runs_fail_if_no_destination_has_the_space() {
     for line in lines {
         until_some(line, || site.run(line).status.success().then_some(()));
     }
-    // The disk alone would fit.
+    // The disk alone would fit, and so would both without the headroom of the transfer.
     site.good("snapshot create far before");
-    leave_above_floor(&small.disk, 24 * MIB);
+    leave_above_floor(&small.disk, 48 * MIB);
     for line in lines {
         let output = site.run(line);
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();

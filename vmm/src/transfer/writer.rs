@@ -22,6 +22,12 @@ use crate::{disk_floor, durable};
 /// The bytes that are written between two checks of the free space.
 const ADMITTED_BYTES: u64 = 4 << 20;
 
+/// The free space that a transfer needs to continue after it has written `bytes`.
+pub fn headroom_bytes(bytes: u64) -> u64 {
+    // Btrfs still reports the space of cached data as free. At most two batches are not written yet.
+    ADMITTED_BYTES + bytes.min(2 * files::STEP_BYTES)
+}
+
 pub struct Writer<'a> {
     storage: &'a Storage,
     placement: Placement,
@@ -132,9 +138,7 @@ impl<'a> Writer<'a> {
     pub fn write(&mut self, index: usize, runs: &[Range<u64>], mut payload: &[u8]) -> Result<(), Error> {
         let bytes = payload.len() as u64;
         if self.admitted_bytes < bytes {
-            // Btrfs still reports the space of cached data as free. At most two batches are not written yet.
-            let cached_bytes = self.unsynced_bytes.min(2 * files::STEP_BYTES);
-            disk_floor::admit(self.storage.root(), ADMITTED_BYTES + cached_bytes)?;
+            disk_floor::admit(self.storage.root(), headroom_bytes(self.unsynced_bytes))?;
             self.admitted_bytes = ADMITTED_BYTES;
         }
         self.admitted_bytes -= bytes;

@@ -9,6 +9,7 @@ use holm_model::{NodeId, State, VmId};
 use holm_node_base::app::App;
 use holm_sched::migration::outlook;
 use holm_vmm::storage::RestoreSpace;
+use holm_vmm::transfer::headroom_bytes;
 
 use crate::restores::space::space_of;
 use crate::trash::second_copy::data_bytes;
@@ -33,13 +34,14 @@ impl Budget {
         }
         let Some(Some(space)) = self.0.get_mut(&node) else { return Ok(None) };
         let snapshots = state.snapshots_of(vm).map(|it| space.cost_of_copy(it.data_bytes));
-        let needed_bytes = disk_bytes + snapshots.sum::<u64>();
-        if let Some(left_bytes) = space.usable_bytes.checked_sub(needed_bytes) {
-            space.usable_bytes = left_bytes;
+        let bytes = disk_bytes + snapshots.sum::<u64>();
+        let needed_bytes = if bytes == 0 { 0 } else { bytes + headroom_bytes(bytes) };
+        if needed_bytes <= space.usable_bytes {
+            space.usable_bytes -= bytes;
             return Ok(None);
         }
         Ok(Some(format!(
-            "the disks need {}, and node {} has only {} available. To free space there, run `holm trash empty`, or delete \
+            "the copy of the disks needs {}, and node {} has only {} available. To free space there, run `holm trash empty`, or delete \
              snapshots or images",
             text::bytes(needed_bytes),
             node_name(state, node),
