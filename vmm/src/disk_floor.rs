@@ -18,8 +18,8 @@ const LOG_BYTES: u64 = 256 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "no space left: {needed_bytes} bytes are needed and {free_bytes} are free, of which {floor_bytes} are \
-     reserved for the cluster's log. To free space on this node, run `holm trash empty` (for every project, add \
-     --all-projects), delete snapshots or images, or enlarge its disk"
+     reserved for the cluster's log. To free space on this node, enlarge its disk, delete snapshots or images, or run \
+     `holm trash empty` with the id of an item there, which `holm trash list --all-projects` shows"
 )]
 pub struct Shortage {
     pub needed_bytes: u64,

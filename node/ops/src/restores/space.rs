@@ -14,8 +14,9 @@ use crate::usage::remote;
 use crate::{Failure, READ_TIMEOUT, Result, node_name, run_blocking};
 
 const NODE_TIMEOUT: Duration = Duration::from_secs(10);
-pub(crate) const FREE_SPACE_HINT: &str = "to free space on that node, run `holm trash empty` (for every project, add \
-                                          --all-projects), delete snapshots or images, or enlarge its disk";
+pub(crate) const FREE_SPACE_HINT: &str = "to free space on that node, enlarge its disk, delete snapshots or images, or \
+                                          run `holm trash empty` with the id of an item there, which `holm trash list \
+                                          --all-projects` shows";
 
 pub async fn check_snapshot(app: &App, state: &State, snapshot: &Snapshot) -> Result<()> {
     let Some(vm) = state.vms.get(&snapshot.vm) else { return Ok(()) };

@@ -41,8 +41,8 @@ impl Budget {
             return Ok(None);
         }
         Ok(Some(format!(
-            "the copy of the disks needs {}, and node {} has only {} available. To free space there, run `holm trash empty`, or delete \
-             snapshots or images",
+            "the copy of the disks needs {}, and node {} has only {} available. Delete snapshots or images there, or its items \
+             of the trash with `holm trash empty ID`",
             text::bytes(needed_bytes),
             node_name(state, node),
             text::bytes(space.usable_bytes)
