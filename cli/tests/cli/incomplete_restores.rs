@@ -443,7 +443,7 @@ fn lost_vm_names_the_disk_that_a_migration_has_left() {
     site.good("node remove n3 --confirm-node-off");
     site.bad("vm start db", &[&restore]);
     site.good("vm accept-loss db");
-    assert!(site.list("trash list")[0]["expires_at"].as_str() > item["expires_at"].as_str());
+    assert!(site.list("trash list")[0]["expires_at"].is_null());
     site.good(&format!("{restore} earlier"));
     assert_eq!(read(&site, "earlier"), *b"sale");
 }

@@ -173,7 +173,7 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     (
         "advice_migrated_disk",
-        "{advice}. The trash has its root disk from before a migration. To get that as another VM, run `holm trash restore {item} \
+        "{advice}. The trash has its root disk from before a migration, which may be newer than a backup. To get that as another VM, run `holm trash restore {item} \
          --name NAME`",
     ),
     ("advice_no_backup", "The cluster has no record of a backup of this VM"),

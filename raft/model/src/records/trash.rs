@@ -55,10 +55,10 @@ pub struct TrashItem {
     /// Whether the VM counted against the quota of the top, and not against a lent share.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub from_top: bool,
-    /// Set if a downtime, a new policy or the end of a loss would have ended the item's time, which then counts from here. From cluster version 11.
+    /// Set if a downtime or a new policy would have ended the item's time, which then counts from here. From cluster version 11.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub counts_from: Option<Timestamp>,
-    /// Whether an evacuation has left these disks, which are newer than any backup of them. From cluster version 11.
+    /// Whether these are the latest disks that remain of a lost VM, and may be newer than any backup. From cluster version 11.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }

@@ -121,7 +121,7 @@ pub fn left_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
 /// The latest root disk that a migration of `vm` has left in the trash.
 pub fn migrated_disk<'a>(state: &'a State, vm: &Vm) -> Option<&'a TrashItem> {
     let is_own = |item: &&TrashItem| {
-        (item.cause, item.stage) == (Cause::Migrated, Stage::Stored)
+        item.cause == Cause::Migrated
             && item.root().is_some()
             && item.vm.as_ref().is_some_and(|it| it.id == vm.id)
     };

@@ -35,6 +35,9 @@ impl Cx<'_> {
         let loss = first.unwrap_or(Loss { at: self.at, had_data, revision, ..Loss::default() });
         self.state.vault.lost.insert(vm.id, Loss { has_new_disk: false, ..loss });
         self.begin_series(vm.id.into(), false);
+        if let Some(item) = migrated_disk(self.state, vm).cloned() {
+            self.state.trash.insert(item.id, TrashItem { is_newer: true, ..item });
+        }
     }
 
     /// Finds the lost VMs of an upgraded cluster.
@@ -80,12 +83,6 @@ impl Cx<'_> {
     }
 
     pub(in crate::apply) fn end_loss(&mut self, vm: VmId) {
-        // The loss has kept this item, which gets its whole time from now on.
-        let lost = self.state.vms.get(&vm).filter(|_| self.state.vault.lost.contains_key(&vm));
-        if let Some(item) = lost.and_then(|vm| migrated_disk(self.state, vm)).cloned() {
-            let counts_from = item.counts_from.max(Some(self.at));
-            self.state.trash.insert(item.id, TrashItem { counts_from, ..item });
-        }
         self.state.vault.lost.remove(&vm);
     }
 
@@ -112,8 +109,7 @@ impl Cx<'_> {
         let mut vm = self.vm(id)?;
         check_expected(expected, vm.revision)?;
         // A user who gives up the disks has not been shown the missing parts yet.
-        if self.state.vault.lost.contains_key(&id) {
-            self.end_loss(id);
+        if self.state.vault.lost.remove(&id).is_some() {
             self.event(Kind::Vm, id, &vm.name, "loss-accepted", "");
             self.put_vm(vm);
         } else if !std::mem::take(&mut vm.recovery.hold.missing).is_empty() {
