@@ -149,6 +149,9 @@ fn restore_never_substitutes_a_network() {
     create(&site, "till --network front --security-group tills --publish 18080:80");
     write(&site, "till", b"sale");
     run(&site, &["backup create till", "vm delete till", "network delete front"]);
+    site.bad("trash restore till", &["the published port 18080"]);
+    site.bad("vm start till", &["lacks the network of its interface"]);
+    site.good("vm delete till");
     assert_holds(&site, "trash restore till", "till", "lacks the network of its interface");
     site.good("vm delete till --purge");
 

@@ -19,6 +19,10 @@ pub const TEXTS: &[(&str, &str)] = &[
         "the VM did not get its interface {mac}, because the network is no longer available",
     ),
     (
+        "described_port_closed",
+        "the VM did not get the published port {port} of that interface. Publish it again on the new one",
+    ),
+    (
         "described_security_group_deleted",
         "the interface on network {network} did not get the security groups that were deleted",
     ),

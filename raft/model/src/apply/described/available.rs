@@ -17,6 +17,7 @@ use crate::values::codes;
 use crate::values::id::{FlavorId, VmId};
 use crate::values::message::Message;
 use crate::values::reply::Reason;
+use crate::values::version::Feature;
 
 impl Cx<'_> {
     /// Checks everything except the interfaces.
@@ -86,7 +87,11 @@ impl Cx<'_> {
             let network = self.state.networks.get(&port.network);
             match network.filter(|network| network.is_usable_by(&self.actor.project)) {
                 Some(network) => self.add_port(&mut granted, port, &network.name, new, changes),
-                None => changes.push(codes::described_network_deleted(&port.mac.to_string())),
+                None => {
+                    changes.push(codes::described_network_deleted(&port.mac.to_string()));
+                    let published = port.publish.iter().filter(|_| self.supports(Feature::IncompleteVms));
+                    changes.extend(published.map(|it| codes::described_port_closed(&it.to_string())));
+                }
             }
         }
         granted

@@ -12,6 +12,7 @@ codes! {
     described_group_deleted();
     described_vm_deleted(option, vm);
     described_network_deleted(mac);
+    described_port_closed(port);
     described_security_group_deleted(network);
     described_interface_unfiltered(network);
     described_instance_id_taken(vm);
