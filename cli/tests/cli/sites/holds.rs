@@ -11,9 +11,13 @@ use crate::cluster::Cluster;
 
 const UPDATE: &str = "--set image=v2 --allow-rebuild";
 
+/// A top, and a cell whose trash keeps items for a second. A time that is set later would not apply to them.
+fn shop_with_short_trash() -> Option<(Cluster, Cluster)> {
+    shop().inspect(|(_, cell)| drop(cell.good("cluster policy set --trash 1s")))
+}
+
 /// Lets the trash's time pass, and returns the number of items that are left.
 fn expire(cell: &Cluster) -> usize {
-    cell.good("cluster policy set --trash 1s");
     cell.good("vm create newer --image v1 --memory 64M --disk 1G");
     cell.good("vm delete newer");
     until_some("a newer item has expired", || {
@@ -24,7 +28,7 @@ fn expire(cell: &Cluster) -> usize {
 
 #[test]
 fn open_rollout_holds_its_disk_until_its_end() {
-    let Some((top, cell)) = shop() else { return };
+    let Some((top, cell)) = shop_with_short_trash() else { return };
     roll_out(&top, UPDATE);
     top.good("rollout pause");
     assert_eq!(expire(&cell), 1);
@@ -35,7 +39,7 @@ fn open_rollout_holds_its_disk_until_its_end() {
 
 #[test]
 fn hold_ends_when_the_cell_leaves_its_lost_top() {
-    let Some((top, cell)) = shop() else { return };
+    let Some((top, cell)) = shop_with_short_trash() else { return };
     roll_out(&top, UPDATE);
     top.good("rollout pause");
     stop(&top);
@@ -47,7 +51,7 @@ fn hold_ends_when_the_cell_leaves_its_lost_top() {
 #[test]
 #[ignore = "slow: runs several rollouts"]
 fn disk_stays_for_an_undo_that_has_not_reached_the_cell() {
-    let Some((top, cell)) = shop() else { return };
+    let Some((top, cell)) = shop_with_short_trash() else { return };
     roll_out(&top, UPDATE);
     stop(&cell);
     until_link(&top, "north", false);
@@ -83,6 +87,8 @@ fn undo_that_waits_for_its_window_holds_the_disk_and_can_be_cancelled_or_hurried
     until_some("the window has closed", || (now_s() > minute * 60).then_some(()));
     top.good("rollout undo");
     until_stage(&top, "north", "waiting");
+    until_some("the hold is shown", || cell.list("trash list")[0]["held_by_rollout"].as_u64());
+    cell.good("cluster policy set --trash 1s");
     assert_eq!(expire(&cell), 1);
     cell.good("cluster policy set --trash 1h");
     top.good("rollout cancel");
