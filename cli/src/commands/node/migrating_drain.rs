@@ -109,7 +109,8 @@ pub fn blocked(drain: &DrainProgress) -> Error {
     let notes = hindrances(drain).into_iter().chain(staying_volumes(drain)).chain(restarted_guests(drain));
     let detail = notes.fold(first, |text, note| format!("{text}\n  {}", note.replace('\n', "\n  ")));
     let hint = format!(
-        "the node stays cordoned, and the drain continues when an obstacle is gone. To cancel the drain, run `holm \
+        "the node stays cordoned, and the drain continues when an obstacle is gone. After failed migrations, repeat \
+         the command. To cancel the drain, run `holm \
          node drain {} --cancel`",
         drain.node
     );
