@@ -181,7 +181,7 @@ impl From<Reason> for Failure {
             Reason::InUse { kind: Kind::Node, .. } => new(Code::InUse).hint(
                 "move these VMs with `holm vm migrate VM` or `holm node drain NODE --migrate`, and delete the VMs that remain. \
                  If the machine is permanently off, `holm node remove NODE --confirm-node-off` (REST: \
-                 `?confirm_node_off=true`) abandons them",
+                 `?confirm_node_off=true`) abandons them, with its local volumes and its items in the trash",
             ),
             Reason::InUse { kind: Kind::Zone | Kind::Label, .. } => new(Code::InUse)
                 .hint("move these VMs to other nodes first (`holm vm migrate VM`), or delete them"),

@@ -142,8 +142,8 @@ fn check(old: &Node, lost: &[String], confirm_node_off: bool) -> Result<(), Erro
                 lost.join(", ")
             ),
             hint: Some(
-                "if the machine is permanently off, add --confirm-node-off. To restore a VM on another node \
-                 first, run `holm vm evacuate NAME --confirm-node-off`"
+                "if the machine is permanently off, add --confirm-node-off, which also gives up its local volumes and \
+                 its items in the trash. To restore a VM on another node first, run `holm vm evacuate NAME --confirm-node-off`"
                     .to_owned(),
             ),
         });
