@@ -142,6 +142,7 @@ fn successor_names_the_settings_that_the_cluster_has_lost() {
         "described_group_deleted",
         "described_interface_unfiltered",
         "described_network_deleted",
+        "described_port_closed",
         "described_without_failover",
     ];
     assert_eq!(messages, expected);
