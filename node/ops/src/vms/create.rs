@@ -108,13 +108,15 @@ fn check_effect(state: &Model, project: &Project, command: &Command) -> Result<(
         _ => None,
     };
     let Some(vm) = vm else { return Ok(()) };
+    // Apply validates the values and chooses the interfaces.
+    let actor = Actor { name: String::new(), project: project.name().to_owned() };
+    let trial = || state_after(state, actor.clone(), command.clone());
     if let Some(detail) = ignored_rule(state, &vm.scheduling) {
-        return Err(Failure::new(Code::WrongState, detail));
+        let invalid = trial().err().filter(|failure| failure.code == Code::InvalidField);
+        return Err(invalid.unwrap_or_else(|| Failure::new(Code::WrongState, detail)));
     }
     let Some(check) = &vm.readiness else { return Ok(()) };
-    // Apply chooses the interfaces, and reports its own refusals.
-    let actor = Actor { name: String::new(), project: project.name().to_owned() };
-    let Ok((after, _)) = state_after(state, actor, command.clone()) else { return Ok(()) };
+    let Ok((after, _)) = trial() else { return Ok(()) };
     after.vms.get(&vm.id).map_or(Ok(()), |vm| readiness::check_can_pass(&after, vm, check))
 }
 
