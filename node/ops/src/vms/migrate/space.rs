@@ -1,6 +1,7 @@
 //! Compares the disks of a dry run with the free space of their destinations, which the cluster state does not have.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use holm_api::text;
 use holm_model::operation::MigrationRequest;
@@ -29,10 +30,11 @@ impl Budget {
         disk_bytes: u64,
         node: NodeId,
     ) -> Result<Option<String>> {
-        if !self.0.contains_key(&node) {
-            self.0.insert(node, space_of(app, state, node, None).await?);
-        }
-        let Some(Some(space)) = self.0.get_mut(&node) else { return Ok(None) };
+        let measured = match self.0.entry(node) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(new) => new.insert(space_of(app, state, node, None).await?),
+        };
+        let Some(space) = measured else { return Ok(None) };
         let snapshots = state.snapshots_of(vm).map(|it| space.cost_of_copy(it.data_bytes));
         let bytes = disk_bytes + snapshots.sum::<u64>();
         let needed_bytes = if bytes == 0 { 0 } else { bytes + headroom_bytes(bytes) };
