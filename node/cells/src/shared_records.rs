@@ -17,7 +17,13 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
         // The top has applied the limit to cells. The cell does not know its people, and a creator would need version 9.
         access_tokens: state
             .tokens_for_cell(cell)
-            .map(|it| AccessToken { creator: None, person: None, cells: Vec::new(), ..it.clone() })
+            .map(|it| AccessToken {
+                creator: None,
+                person: None,
+                is_service: false,
+                cells: Vec::new(),
+                ..it.clone()
+            })
             .collect(),
         lent: state
             .quotas

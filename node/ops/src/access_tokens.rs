@@ -59,6 +59,7 @@ pub async fn create(
         project: grant.project,
         cells: grant.cells,
         person: body.person.clone(),
+        is_service: false,
         ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
     };
     let accepted =

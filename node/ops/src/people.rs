@@ -87,7 +87,7 @@ pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
             check_exists(state, name)?;
         }
         check_owner_is_meant(state, name)?;
-        Ok(PeopleChange::Remove { name: name.to_owned(), new_id }.into())
+        Ok(PeopleChange::Remove { name: name.to_owned(), new_id, unowned: None }.into())
     })
     .await;
     match removed {

@@ -104,6 +104,7 @@ mod tests {
             cells: Vec::new(),
             creator: None,
             person: None,
+            is_service: false,
         };
         let tokens = [token("till", Some(1_001)), token("old", Some(1_000))];
         let access_tokens = tokens.into_iter().map(|token| (token.name.clone(), token)).collect();

@@ -51,6 +51,13 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("person_name_reserved", "cannot be `{name}`, because that would suggest Holm itself or root on a node"),
     (
+        "tokens_without_owner",
+        "`{name}` was not removed, because they have created tokens that have no owner: {tokens}. \
+         Add `--delete-tokens` to delete these too, or `--keep-as-services` if programs need them. \
+         To decide for each token, first use `holm access token delete`, `holm access person link` or \
+         `holm access person unlink`",
+    ),
+    (
         "credential_has_owner",
         "`{name}` is an application credential, so it belongs to the owner of the token that created it",
     ),

@@ -247,6 +247,7 @@ mod tests {
             cells: Vec::new(),
             creator: None,
             person: None,
+            is_service: false,
         };
         state.access.access_tokens.insert(token.name.clone(), token);
         state

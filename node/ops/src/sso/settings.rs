@@ -84,6 +84,7 @@ pub(super) fn merged(body: &SetSso, current: Option<&Sso>) -> Sso {
         ca_certificate: ca_certificate.filter(|it| !it.trim().is_empty()),
         scopes: body.scopes.as_ref().or(kept.map(|it| &it.scopes)).cloned().unwrap_or_default(),
         groups_claim: groups_claim.unwrap_or(DEFAULT_GROUPS_CLAIM).trim().to_owned(),
+        groups_separator: None,
         key: Secret::new(Digest::of(new_secret().as_bytes()).0.to_vec()),
     }
 }

@@ -78,6 +78,9 @@ impl Cx<'_> {
         });
         // They name the former authority, in whose name anybody who stole its key could answer a joining node.
         self.state.access.join_tokens.clear();
+        if self.supports(Feature::SessionKeyRotation) {
+            self.replace_session_key(&c.key);
+        }
         if let Some(rotation) = &mut self.state.access.rotation {
             rotation.needs_authority = false;
         }
@@ -297,6 +300,7 @@ impl Cx<'_> {
             cells: c.cells.clone(),
             creator: self.token_creator(),
             person,
+            is_service: c.is_service && person.is_none(),
         };
         let message = match &c.project {
             Some(project) => codes::role_in_project(&c.role.as_str(), &project),

@@ -79,6 +79,7 @@ impl Cx<'_> {
             },
         };
         self.state.cells.cells.insert(id, cell);
+        self.state.access.removed_cells.retain(|it| *it != id);
         // `common_changed` stands still while the cluster has no cells, so the new cell copies everything.
         self.state.cells.common_changed = self.revision;
         self.event(Kind::Cell, id, name, "joined", "");
@@ -146,7 +147,7 @@ impl Cx<'_> {
         built.into_iter().for_each(|id| self.forget_cell_vm(id));
         self.free_from_demand(c.cell);
         self.end_loans(c.cell);
-        self.report_kept_tokens(c.cell, &cell.name);
+        self.withdraw_tokens(c.cell, &cell.name);
         self.state.cells.cells.remove(&c.cell);
         self.state.fleet.observations.remove(&c.cell);
         self.event(Kind::Cell, c.cell, &cell.name, "removed", codes::cell_removed(&count));

@@ -4,10 +4,10 @@ use crate::apply::context::Cx;
 use crate::records::access::Creator;
 use crate::records::cell::{Common, Top};
 use crate::state::replicated::State;
-use crate::values::codes;
 use crate::values::id::ClusterId;
 use crate::values::reply::Kind;
 use crate::values::version::Feature;
+use crate::values::{codes, limits};
 
 impl Cx<'_> {
     /// Changes the labels or the version of `cell`. If it then needs other tokens, the shared records are sent again.
@@ -21,7 +21,8 @@ impl Cx<'_> {
         }
     }
 
-    /// The copies stay, because they can be the only logins. Their creator shows where they came from.
+    /// A cell that leaves or was removed has deleted its copies by now. One that its top has forgotten needs them to join again.
+    /// Their creator shows where they came from.
     pub(super) fn keep_tokens_of(&mut self, top: &Top) {
         if !self.supports(Feature::People) {
             return;
@@ -49,8 +50,15 @@ impl Cx<'_> {
     }
 
     /// On the top, before `cell` is removed.
-    pub(super) fn report_kept_tokens(&mut self, cell: ClusterId, name: &str) {
-        if self.supports(Feature::People) && self.state.tokens_for_cell(cell).next().is_some() {
+    pub(super) fn withdraw_tokens(&mut self, cell: ClusterId, name: &str) {
+        if self.supports(Feature::RemovedCells) {
+            let removed = &mut self.state.access.removed_cells;
+            removed.push(cell);
+            removed.drain(..removed.len().saturating_sub(limits::CELLS_MAX));
+        }
+        let is_dropped = self.supports(Feature::RemovedCells) && self.state.cell_drops_tokens(cell);
+        if self.supports(Feature::People) && !is_dropped && self.state.tokens_for_cell(cell).next().is_some()
+        {
             self.event(Kind::Cell, cell, name, "tokens-kept", codes::top_tokens_kept(&name));
         }
     }

@@ -7,6 +7,7 @@ use crate::command::{CreateCredential, RevokeSession, SetOpenStack};
 use crate::records::access::{AccessRole, AccessToken};
 use crate::records::openstack::{KEY_BYTES, OpenStack, REVOKED_MAX};
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::secret::{Digest, Secret};
 use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
@@ -48,6 +49,15 @@ impl Cx<'_> {
         if let Some(api) = &mut self.state.openstack {
             (api.revision, api.revoked) = (self.revision, OrdMap::new());
         }
+    }
+
+    /// Apply has no randomness, so the key is derived from the authority's new one.
+    pub(super) fn replace_session_key(&mut self, authority: &Secret) {
+        if let Some(api) = &mut self.state.openstack {
+            api.key =
+                Secret::new(Digest::of(&[b"openstack sessions", authority.reveal()].concat()).0.to_vec());
+        }
+        self.end_sessions();
     }
 
     pub(super) fn create_credential(&mut self, c: &CreateCredential) -> Result<Outcome, Reason> {
@@ -101,6 +111,7 @@ impl Cx<'_> {
             cells: grant.cells,
             creator: self.token_creator(),
             person: owner.person,
+            is_service: false,
         };
         let message = codes::credential_of(&wanted.label, &owner.name);
         // If a step of the clock has postponed the owner's expiry, its correction must also apply to the credential.

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::apply::context::{Cx, invalid, wrong_state};
 use crate::apply::scheduling::check_requirement;
 use crate::command::PeopleChange;
-use crate::records::access::{AccessRole, Creator, Grant, Person, SessionLimits, Sso};
+use crate::records::access::{AccessRole, Creator, Grant, Person, SessionLimits, Sso, UnownedTokens};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::shared::Shared;
 use crate::values::version::Feature;
@@ -36,7 +36,7 @@ impl Cx<'_> {
             PeopleChange::UnmapGroup { group } => self.unmap_group(group)?,
             PeopleChange::SignIn(sign_in) => self.sign_in(sign_in)?,
             PeopleChange::EndSignIn { secret } => self.end_sign_ins(&|it| it.secret == *secret),
-            PeopleChange::Remove { name, new_id } => self.remove_person(name, *new_id)?,
+            PeopleChange::Remove { name, new_id, unowned } => self.remove_person(name, *new_id, *unowned)?,
             PeopleChange::Readmit { name } => self.readmit_person(name)?,
             PeopleChange::SetSessionLimits(wanted) => self.set_session_limits(*wanted)?,
             PeopleChange::Describe { name, new_id, display_name } => {
@@ -73,6 +73,9 @@ impl Cx<'_> {
         check_required("issuer", &sso.issuer, SETTING_BYTES_MAX)?;
         check_required("client_id", &sso.client_id, SETTING_BYTES_MAX)?;
         check_required("groups_claim", &sso.groups_claim, SETTING_BYTES_MAX)?;
+        sso.groups_separator
+            .iter()
+            .try_for_each(|it| check_required("groups_separator", it, SETTING_BYTES_MAX))?;
         limits::text("scopes", &sso.scopes.join(" "), SETTING_BYTES_MAX)?;
         let secret_bytes = sso.client_secret.as_ref().map_or(0, |it| it.reveal().len());
         check_length("client_secret", secret_bytes, SETTING_BYTES_MAX)?;
@@ -137,7 +140,12 @@ impl Cx<'_> {
         Ok(())
     }
 
-    fn remove_person(&mut self, name: &str, new_id: Uuid) -> Result<(), Reason> {
+    fn remove_person(
+        &mut self,
+        name: &str,
+        new_id: Uuid,
+        unowned: Option<UnownedTokens>,
+    ) -> Result<(), Reason> {
         let access = &self.state.access;
         let mut tokens: BTreeSet<_> = access.tokens_named(name).map(|it| it.name.clone()).collect();
         let mut person = match access.person_behind(name) {
@@ -149,9 +157,16 @@ impl Cx<'_> {
         let others: Vec<_> =
             tokens.iter().filter(|it| it.contains('@') && !person.is_known_as(it)).cloned().collect();
         person.other_addresses.extend(others);
+        let deleted = match self.supports(Feature::TokenOwners) {
+            true => self.end_created_tokens(name, unowned)?,
+            false => Vec::new(),
+        };
         (person.removed_at, person.revision) = (person.removed_at.or(Some(self.at)), self.revision);
         self.end_sign_ins(&|it| it.person == Some(person.id));
-        self.state.access.people.insert(person.id, person);
+        let id = person.id;
+        self.state.access.people.insert(id, person);
+        // Their copies can have created tokens in cells.
+        deleted.iter().for_each(|it| self.remember_token(Some(id), &it.name, it.created_at));
         for token in tokens {
             self.state.access.access_tokens.remove(&token);
             self.event(Kind::AccessToken, &token, &token, "deleted", "");

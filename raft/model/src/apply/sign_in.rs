@@ -64,6 +64,7 @@ impl Cx<'_> {
             cells,
             creator: None,
             person: Some(person.id),
+            is_service: false,
         };
         self.end_sign_ins(&ends);
         let access = &mut self.state.access;

@@ -4,9 +4,10 @@ use uuid::Uuid;
 
 use crate::apply::context::{Cx, invalid, not_found, wrong_state};
 use crate::apply::people::check_required;
-use crate::records::access::{AccessToken, Person, is_reserved_name};
+use crate::records::access::{AccessToken, Person, UnownedTokens, is_reserved_name};
 use crate::values::id::Timestamp;
 use crate::values::reply::{Kind, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -70,12 +71,47 @@ impl Cx<'_> {
             former.token_names.remove(name);
         }
         self.remember_token(person, name, created_at);
+        let is_service = person.is_none() && self.supports(Feature::TokenOwners);
         for token in changed {
-            let token = AccessToken { person, revision: self.revision, ..token };
+            let is_service = is_service && token.delegation.is_none();
+            let token = AccessToken { person, is_service, revision: self.revision, ..token };
             self.state.access.access_tokens.insert(token.name.clone(), token);
         }
         self.event(Kind::AccessToken, name, name, "changed", "");
         Ok(())
+    }
+
+    /// Deletes the join tokens that `name` has created, and carries out the decision about their tokens without an owner.
+    /// Returns the access tokens that it has deleted.
+    pub(super) fn end_created_tokens(
+        &mut self,
+        name: &str,
+        unowned: Option<UnownedTokens>,
+    ) -> Result<Vec<AccessToken>, Reason> {
+        let before = self.state.access.clone();
+        let created = before.created_by(name);
+        if let Some(refusal) = created.refusal(name, self.at).filter(|_| unowned.is_none()) {
+            return Err(wrong_state(refusal));
+        }
+        let mut deleted = Vec::new();
+        for token in created.unowned {
+            let (name, tokens) = (&token.name, &mut self.state.access.access_tokens);
+            if unowned == Some(UnownedTokens::Keep) {
+                tokens.insert(
+                    name.clone(),
+                    AccessToken { is_service: true, revision: self.revision, ..token.clone() },
+                );
+                self.event(Kind::AccessToken, name, name, "changed", "");
+            } else {
+                deleted.extend(tokens.remove(name));
+                self.event(Kind::AccessToken, name, name, "deleted", "");
+            }
+        }
+        for token in created.join_tokens {
+            self.state.access.join_tokens.remove(&token.id);
+            self.event(Kind::JoinToken, token.id, "", "deleted", "");
+        }
+        Ok(deleted)
     }
 
     pub(super) fn remember_token(&mut self, owner: Option<Uuid>, name: &str, created_at: Timestamp) {

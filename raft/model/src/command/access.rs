@@ -89,6 +89,9 @@ pub struct CreateAccessToken {
     /// The name of the person who owns the token.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
+    /// Ignored if the token has an owner.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_service: bool,
 }
 
 /// Deletes an access token: requests with it are refused from then on.

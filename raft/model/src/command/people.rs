@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::command::Command;
-use crate::records::access::{Grant, Identity, SessionLimits, Sso};
+use crate::records::access::{Grant, Identity, SessionLimits, Sso, UnownedTokens};
 use crate::values::secret::Digest;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub enum PeopleChange {
     Remove {
         name: String,
         new_id: Uuid,
+        /// Without it, the removal is refused if the person has created valid tokens that have no owner.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        unowned: Option<UnownedTokens>,
     },
     Readmit {
         name: String,
@@ -40,7 +43,7 @@ pub enum PeopleChange {
         new_id: Uuid,
         display_name: Option<String>,
     },
-    /// Gives an access token to the person with this name, or to none.
+    /// Gives an access token to the person with this name, or declares it a service.
     Link {
         token: String,
         person: Option<String>,

@@ -4,6 +4,7 @@
 mod grant;
 mod log_server;
 mod people;
+mod unowned;
 
 use std::collections::BTreeSet;
 
@@ -13,11 +14,12 @@ use serde::{Deserialize, Serialize};
 pub use self::grant::Grant;
 pub use self::log_server::{AuditExport, ClientCertificate, Exported, LogServer};
 pub use self::people::{Creator, Identity, Person, SessionLimits, Sso, is_reserved_name, is_same_name};
+pub use self::unowned::{Created, UnownedTokens};
 use crate::records::scheduling::Requirement;
 use crate::records::token_expiry::Expiry;
 use crate::records::web_name::{Proxies, WebName};
 use crate::values::defaults::is_default;
-use crate::values::id::{JoinTokenId, NodeId, Revision, Timestamp};
+use crate::values::id::{ClusterId, JoinTokenId, NodeId, Revision, Timestamp};
 use crate::values::secret::{Certificate, Digest, Secret};
 use crate::values::shared::Shared;
 
@@ -67,6 +69,9 @@ pub struct Access {
     pub audit_export: Option<Shared<AuditExport>>,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub exported: Exported,
+    /// The latest cells that were removed, oldest first. A cell that a restored top has only forgotten keeps the top's tokens.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed_cells: Vec<ClusterId>,
 }
 
 impl Access {
@@ -217,6 +222,9 @@ pub struct AccessToken {
     /// The person who has signed in, or who owns the token. An application credential has the person of its owner.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<uuid::Uuid>,
+    /// Whether an administrator has declared that the token belongs to a program, so that it outlasts its creator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_service: bool,
 }
 
 /// Makes a token an application credential. It has at most the rights and the lifetime of its owner, and is deleted with it.

@@ -12,8 +12,17 @@ use crate::values::version::Feature;
 impl State {
     /// Whether the cell has reported a cluster version with [`Feature::People`].
     pub fn cell_knows_people(&self, cell: ClusterId) -> bool {
+        self.cell_supports(cell, Feature::People)
+    }
+
+    /// Whether the cell is known to delete its copies of this top's tokens when it is removed.
+    pub fn cell_drops_tokens(&self, cell: ClusterId) -> bool {
+        self.supports(Feature::RemovedCells) && self.cell_supports(cell, Feature::RemovedCells)
+    }
+
+    fn cell_supports(&self, cell: ClusterId, feature: Feature) -> bool {
         let version = self.cells.cells.get(&cell).and_then(|cell| cell.summary.as_ref()?.version);
-        version.is_some_and(|version| version >= Feature::People.version())
+        version.is_some_and(|version| version >= feature.version())
     }
 
     /// Whether `cell` gets a copy of `token`. Application credentials are only for the OpenStack API of this cluster.

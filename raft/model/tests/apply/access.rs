@@ -80,6 +80,7 @@ pub fn access_token(name: &str) -> CreateAccessToken {
         ttl_ms: None,
         cells: Vec::new(),
         person: None,
+        is_service: false,
     }
 }
 

@@ -68,6 +68,7 @@ fn credential_never_exceeds_or_outlives_its_owner() {
         ttl_ms: Some(3_600_000),
         cells: Vec::new(),
         person: None,
+        is_service: false,
     };
     tell(&mut state, Command::CreateAccessToken(anna)).unwrap();
     tell(&mut state, credential("ci", "anna", AccessRole::Operator, "shop")).unwrap();

@@ -1,6 +1,7 @@
 //! Who can sign in, under which name, and what ends a sign-in.
 
 mod identities;
+mod unowned;
 
 use holm_model::access::{AccessRole, AccessToken, Delegation, Grant, Identity, SessionLimits, Sso};
 use holm_model::command::*;
@@ -23,6 +24,7 @@ fn set_sso(issuer: &str) -> Command {
         ca_certificate: None,
         scopes: Vec::new(),
         groups_claim: "groups".into(),
+        groups_separator: None,
         key: Secret::new(vec![1; Sso::KEY_BYTES]),
     }))
 }
@@ -65,7 +67,7 @@ fn token(name: &str) -> Command {
 }
 
 fn remove(name: &str) -> Command {
-    PeopleChange::Remove { name: name.into(), new_id: Uuid::from_u128(900) }.into()
+    PeopleChange::Remove { name: name.into(), new_id: Uuid::from_u128(900), unowned: None }.into()
 }
 
 fn apply_as(state: &mut State, actor: &str, rules: u32, command: Command) {

@@ -40,6 +40,7 @@ impl Cluster {
             ttl_ms: Some(10 * HOUR),
             cells: Vec::new(),
             person: None,
+            is_service: false,
         }));
         cluster.apply(Command::CreateJoinToken(CreateJoinToken {
             id: JoinTokenId(Uuid::from_u128(7)),

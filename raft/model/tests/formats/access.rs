@@ -42,6 +42,7 @@ pub fn commands() -> Vec<Command> {
             ttl_ms: Some(86_400_000),
             cells: Vec::new(),
             person: None,
+            is_service: false,
         }),
         Command::DeleteAccessToken(DeleteAccessToken { name: "ci".into(), expected }),
     ]

@@ -185,6 +185,7 @@ fn copied() -> CopyCommon {
             cells: Vec::new(),
             creator: None,
             person: None,
+            is_service: false,
         }],
         lent: BTreeMap::from([("shop".into(), [(ResourceClass::Vcpu, 4)].into_iter().collect())]),
     }

@@ -22,6 +22,7 @@ fn snapshot_with_a_postponed_token_is_read_and_written_unchanged() {
         ttl_ms: Some(15_000),
         cells: Vec::new(),
         person: None,
+        is_service: false,
     };
     let set = SetClock { leadership: Revision(2), by_ms: 25_000 };
     let mut state = State::default();

@@ -1,6 +1,8 @@
 //! The commands and records of display names, owners of tokens, trusted proxies and the export of the audit log.
 
-use holm_model::access::{AccessRole, AuditExport, ClientCertificate, Grant, Identity, LogServer, Sso};
+use holm_model::access::{
+    AccessRole, AuditExport, ClientCertificate, Grant, Identity, LogServer, Sso, UnownedTokens,
+};
 use holm_model::alert::{AlertKind, Subject};
 use holm_model::command::*;
 use holm_model::secret::{Certificate, Digest, Secret};
@@ -37,6 +39,7 @@ fn history() -> Vec<(&'static str, Command)> {
         ttl_ms: None,
         cells: Vec::new(),
         person: person.clone(),
+        is_service: false,
     };
     let proxies = Proxies {
         trusted: vec!["10.0.0.5/32".parse().unwrap()],
@@ -87,4 +90,40 @@ fn records_are_read_and_written_unchanged() {
     cells::check("snapshot-token-names.mp", &state);
     state.access.people.get_mut(&uuid(90)).unwrap().token_names.clear();
     cells::check("snapshot-identities.mp", &state);
+}
+
+#[test]
+fn services_and_separators_need_version_11_and_are_written_unchanged() {
+    let service = CreateAccessToken {
+        name: "ci".into(),
+        secret: Digest([4; 32]),
+        role: AccessRole::Reader,
+        project: None,
+        ttl_ms: None,
+        cells: Vec::new(),
+        person: None,
+        is_service: true,
+    };
+    let sso = Sso { groups_separator: Some(",".into()), ..people::sso() };
+    let remove =
+        |unowned| PeopleChange::Remove { name: "ci".into(), new_id: uuid(91), unowned: Some(unowned) };
+    let mut state = State::default();
+    for (name, command) in [
+        ("service", Command::CreateAccessToken(service)),
+        ("separator", PeopleChange::SetSso(sso).into()),
+        ("delete-unowned", remove(UnownedTokens::Delete).into()),
+        ("keep-unowned", remove(UnownedTokens::Keep).into()),
+    ] {
+        assert_eq!(command.needs_version(), 11, "{name}");
+        let (file, entry) = (format!("entry-{}-{name}.mp", command.name()), entry(command));
+        let committed = committed(&file, &entry.encode());
+        assert_eq!((&Entry::decode(&committed).unwrap(), entry.encode()), (&entry, committed));
+        if name == "service" {
+            let proposal = Proposal { key: None, seen: state.revision, ..entry.proposal };
+            apply(&mut state, &Entry { rules: 12, at: entry.at, proposal });
+        }
+    }
+    assert!(state.access.access_tokens["ci"].is_service);
+    state.access.removed_cells.push(ClusterId(uuid(92)));
+    cells::check("snapshot-services.mp", &state);
 }

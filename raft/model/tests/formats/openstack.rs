@@ -151,6 +151,7 @@ fn snapshots_with_the_records_of_openstack_are_read_and_written_unchanged() {
         ttl_ms: None,
         cells: Vec::new(),
         person: None,
+        is_service: false,
     };
     let first = [Command::CreateAccessToken(owner), networks::disk_image(), vm_with_pairs()];
     let networks =

@@ -21,6 +21,7 @@ pub fn sso() -> Sso {
         ca_certificate: Some("certificate".into()),
         scopes: vec!["email".into()],
         groups_claim: "groups".into(),
+        groups_separator: None,
         key: Secret::new(vec![1; Sso::KEY_BYTES]),
     }
 }
@@ -43,6 +44,7 @@ fn token(name: &str, role: AccessRole, cells: Vec<Requirement>) -> Command {
         ttl_ms: None,
         cells,
         person: None,
+        is_service: false,
     })
 }
 
@@ -67,7 +69,7 @@ fn history() -> Vec<(&'static str, Command)> {
         ("limits", PeopleChange::SetSessionLimits(limits).into()),
         ("cells", token(ANNA, AccessRole::Administrator, north())),
         ("support", token("ben", AccessRole::Support, Vec::new())),
-        ("remove", PeopleChange::Remove { name: "ben".into(), new_id: uuid(91) }.into()),
+        ("remove", PeopleChange::Remove { name: "ben".into(), new_id: uuid(91), unowned: None }.into()),
     ]
 }
 

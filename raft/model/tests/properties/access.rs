@@ -1,5 +1,6 @@
 //! Generated commands about access. Small pools of ids make them concern the same records.
 
+use holm_model::access::UnownedTokens::{Delete, Keep};
 use holm_model::access::{AccessMode, AccessRole, AuditExport, Grant, Identity, Replacement, Sso};
 use holm_model::command::*;
 use holm_model::secret::{Certificate, Digest, Secret};
@@ -99,6 +100,7 @@ pub fn command() -> impl Strategy<Value = Command> {
                 ttl_ms,
                 cells: Vec::new(),
                 person: None,
+                is_service: false,
             })
         }),
         (0..3u8).prop_map(|n| {
@@ -118,6 +120,7 @@ fn people(kind: u8, n: u8, unique: u8) -> PeopleChange {
             ca_certificate: None,
             scopes: Vec::new(),
             groups_claim: "groups".into(),
+            groups_separator: None,
             key: Secret::new(vec![n; Sso::KEY_BYTES]),
         }),
         2 | 3 => {
@@ -126,7 +129,11 @@ fn people(kind: u8, n: u8, unique: u8) -> PeopleChange {
         }
         4 => PeopleChange::RemoveSso,
         5 => PeopleChange::UnmapGroup { group },
-        6 => PeopleChange::Remove { name, new_id },
+        6 => PeopleChange::Remove {
+            name,
+            new_id,
+            unowned: [None, Some(Delete), Some(Keep)][usize::from(unique % 3)],
+        },
         7 => PeopleChange::Readmit { name },
         8 => PeopleChange::Describe { name, new_id, display_name: None },
         9 | 10 => PeopleChange::Link { token: format!("t{}", unique % 3), person: Some(name) },

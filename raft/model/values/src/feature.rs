@@ -153,5 +153,9 @@ features! {
     RivalRecoveries = 11, // A node detects a second recovery of the same generation.
     HostDefaults = 11, // A top without VMs no longer simulates, which an earlier release would report as a fault.
     FailedStarts = 11, // The restart policy `on-failure` leaves a failed start to the retries.
+    TokenOwners = 11, // A token can be a service, and a removal decides about the other tokens that the person has created.
+    RemovedCells = 11, // A top remembers the cells that it has removed, which then delete their copies of its tokens.
+    GroupsSeparator = 11, // Single sign-on has a separator for a groups claim that is a text.
+    SessionKeyRotation = 11, // A new authority also replaces the key of OpenStack's sessions.
     CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
 }

@@ -151,16 +151,9 @@ impl Needs {
             Command::CreateAccessToken(c) => {
                 self.add(Feature::People, needs_people(&c.name, c.role, &c.cells));
                 self.add(Feature::Identities, c.person.is_some());
+                self.add(Feature::TokenOwners, c.is_service);
             }
-            Command::ChangePeople(change) => self.add(
-                Feature::Identities,
-                match &**change {
-                    PeopleChange::SignIn(SignIn { identity, .. }) => {
-                        identity.full_name.is_some() || identity.user_name.is_some()
-                    }
-                    other => matches!(other, PeopleChange::Describe { .. } | PeopleChange::Link { .. }),
-                },
-            ),
+            Command::ChangePeople(change) => self.people(change),
             Command::SetWebName(c) => self.add(Feature::TrustedProxies, !is_default(&c.proxies)),
             Command::CreateCredential(c) => self.add(Feature::People, c.role == AccessRole::Support),
             Command::CopyCommon(c) => {
@@ -170,6 +163,7 @@ impl Needs {
                         .iter()
                         .any(|it| it.needs_people() || it.person.is_some() || it.creator.is_some()),
                 );
+                self.add(Feature::TokenOwners, c.access_tokens.iter().any(|it| it.is_service));
             }
             Command::CreateCellVms(c) => {
                 for vm in &c.vms {
@@ -207,6 +201,18 @@ impl Needs {
                 MoveStep::Moved(report) => self.add(Feature::CellVmDetails, report.has_details()),
                 MoveStep::Prepared { .. } => self.add(Feature::CellVmDetails, true),
             },
+            _ => {}
+        }
+    }
+
+    fn people(&mut self, change: &PeopleChange) {
+        match change {
+            PeopleChange::SignIn(SignIn { identity, .. }) => {
+                self.add(Feature::Identities, identity.full_name.is_some() || identity.user_name.is_some())
+            }
+            PeopleChange::Describe { .. } | PeopleChange::Link { .. } => self.add(Feature::Identities, true),
+            PeopleChange::Remove { unowned, .. } => self.add(Feature::TokenOwners, unowned.is_some()),
+            PeopleChange::SetSso(sso) => self.add(Feature::GroupsSeparator, sso.groups_separator.is_some()),
             _ => {}
         }
     }

@@ -30,6 +30,9 @@ pub struct Sso {
     pub ca_certificate: Option<String>,
     pub scopes: Vec<String>,
     pub groups_claim: String,
+    /// Separates the groups in a claim that is a text. Without it, such a claim is one group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub groups_separator: Option<String>,
     /// Seals unfinished sign-ins, so that nodes need not store them.
     pub key: Secret,
 }

@@ -17,6 +17,7 @@ codes! {
     user_mapped_group(name);
     person_not_added(name);
     person_name_reserved(name);
+    tokens_without_owner(name, tokens);
     credential_has_owner(name);
     token_of_top(name, top);
     problem_sign_ins_failing(node, cause);
