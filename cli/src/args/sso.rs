@@ -75,6 +75,10 @@ pub struct Options {
     /// The claim that lists a person's groups, or a path such as `realm_access.roles` [default: groups].
     #[arg(long, value_name = "CLAIM")]
     pub groups_claim: Option<String>,
+    /// The text between the groups of a claim that is not a list, such as `,` or `; `. An empty one makes such a claim one
+    /// group, which is the default.
+    #[arg(long, value_name = "TEXT")]
+    pub groups_separator: Option<String>,
 }
 
 #[derive(Debug, Subcommand)]

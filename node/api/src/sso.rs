@@ -33,6 +33,9 @@ pub struct SsoSettings {
     pub ca_certificate: Option<String>,
     pub scopes: Vec<String>,
     pub groups_claim: String,
+    /// Omitted if a claim that is a text is one group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub groups_separator: Option<String>,
 }
 
 /// Body of `PUT /v1/sso`. If the issuer and the client id stay the same, an omitted field keeps its value.
@@ -55,6 +58,10 @@ pub struct SetSso {
     /// The claim that lists a person's groups, or a path such as `realm_access.roles`. The default is `groups`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub groups_claim: Option<String>,
+    /// The text between the groups of a claim that is not a list, such as `,`. If it is empty, which is the default, such a
+    /// claim is one group.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub groups_separator: Option<String>,
     /// Tests the settings without saving them.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub dry_run: bool,

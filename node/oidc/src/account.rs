@@ -38,12 +38,12 @@ pub struct SignedAccount {
 
 impl Account {
     /// Takes each claim from the first source that has it. The first source is the verified ID token.
-    pub(crate) fn of(sources: &[&Claims], groups_claim: &str) -> Self {
+    pub(crate) fn of(sources: &[&Claims], groups_claim: &str, separator: Option<&str>) -> Self {
         let text = |claim: &str| sources.iter().find_map(|it| first_text(it.get(claim)?));
         let is_false = |value: &Value| matches!(value.to_string().trim_matches('"'), "false" | "0");
         let is_email_unverified = sources.iter().any(|it| it.get("email_verified").is_some_and(is_false));
         let parts: Vec<_> = ["given_name", "family_name"].into_iter().filter_map(text).collect();
-        let groups = sources.iter().find_map(|it| groups(find(it, groups_claim)?));
+        let groups = sources.iter().find_map(|it| groups(find(it, groups_claim)?, separator));
         Self {
             issuer: text("iss").unwrap_or_default(),
             subject: text("sub").unwrap_or_default(),
@@ -94,7 +94,7 @@ fn collect_lists(claims: &Claims, prefix: &str, found: &mut BTreeSet<String>) {
         if let Value::Object(inner) = value {
             collect_lists(inner, &format!("{path}."), found);
         }
-        if (value.is_array() || value.is_object()) && groups(value).is_some_and(|it| !it.is_empty()) {
+        if (value.is_array() || value.is_object()) && groups(value, None).is_some_and(|it| !it.is_empty()) {
             found.insert(path);
         }
     }
@@ -114,13 +114,12 @@ fn find<'a>(claims: &'a Claims, path: &str) -> Option<&'a Value> {
     })
 }
 
-fn groups(value: &Value) -> Option<BTreeSet<String>> {
+fn groups(value: &Value, separator: Option<&str>) -> Option<BTreeSet<String>> {
     match value {
+        // Any character can be part of a name, as in `cn=it,ou=groups` or `former,it`.
         Value::String(text) => {
-            // One group can also be a text, and a comma can be part of its name: `cn=it,ou=groups` or `Operators, former`.
-            let is_one_name = text.contains(['=', '@']) || text.contains(", ");
-            let parts = text.split(if text.contains("; ") || is_one_name { "; " } else { "," });
-            Some(parts.chain([text.as_str()]).filter(|it| !it.is_empty()).map(str::to_owned).collect())
+            let parts = separator.map_or_else(|| vec![text.as_str()], |it| text.split(it).collect());
+            Some(parts.into_iter().filter(|it| !it.is_empty()).map(str::to_owned).collect())
         }
         Value::Array(all) => Some(all.iter().filter_map(group).collect()),
         // Zitadel maps each role to the organisations that have granted it.
@@ -149,7 +148,7 @@ mod tests {
     use super::*;
 
     fn account(sources: &[Value], claim: &str) -> Account {
-        Account::of(&sources.iter().map(|it| it.as_object().unwrap()).collect::<Vec<_>>(), claim)
+        Account::of(&sources.iter().map(|it| it.as_object().unwrap()).collect::<Vec<_>>(), claim, None)
     }
 
     #[test]
@@ -167,9 +166,9 @@ mod tests {
             ("a.example/groups", Some("7|it")),
             ("realm_access.roles", Some("it")),
             ("resource_access.holm.example.roles", Some("it")),
-            ("joined", Some("desk|it|it; desk")),
+            ("joined", Some("it; desk")),
             ("dn", Some("cn=it,ou=groups")),
-            ("commas", Some("desk|it|it,desk")),
+            ("commas", Some("it,desk")),
             ("phrase", Some("Operators, former")),
             ("objects", Some("it")),
             ("switches", Some("it")),
@@ -179,6 +178,13 @@ mod tests {
         ] {
             let groups = account(&claims, claim).groups.map(|it| Vec::from_iter(it).join("|"));
             assert_eq!(groups.as_deref(), expected, "{claim}");
+        }
+    }
+
+    #[test]
+    fn only_a_text_is_split_and_only_at_the_separator() {
+        for (claim, expected) in [(json!("former,it; desk"), "desk|former,it"), (json!(["a; b"]), "a; b")] {
+            assert_eq!(Vec::from_iter(groups(&claim, Some("; ")).unwrap()).join("|"), expected);
         }
     }
 

@@ -48,6 +48,7 @@ pub struct Settings {
     /// In PEM format. It replaces the authorities of the host.
     pub ca_certificate: Option<String>,
     pub groups_claim: String,
+    pub groups_separator: Option<String>,
     pub redirect_uri: String,
 }
 
@@ -149,12 +150,13 @@ impl Provider {
         let id_token = tokens.extra_fields().id_token();
         let id_token = id_token.ok_or_else(|| Error::Unusable("it sent no ID token".to_owned()))?;
         let id_token = self.verify(id_token, attempt, now)?;
-        let mut account = Account::of(&[&id_token], &self.settings.groups_claim);
+        let (claim, separator) = (&self.settings.groups_claim, self.settings.groups_separator.as_deref());
+        let mut account = Account::of(&[&id_token], claim, separator);
         let (mut user_info, mut user_info_failure) = (None, None);
         if let Some(url) = self.metadata.userinfo_endpoint().filter(|_| !account.is_complete()) {
             match self.user_info(url, tokens.access_token().secret(), &id_token) {
                 Ok(info) => {
-                    account = Account::of(&[&id_token, &info], &self.settings.groups_claim);
+                    account = Account::of(&[&id_token, &info], claim, separator);
                     user_info = Some(info);
                 }
                 // AD FS refuses its own access tokens there.

@@ -38,7 +38,8 @@ for (const provider of [glewlwyd, lemonldap]) {
   test(`a person signs in with ${provider.name} behind nginx @full`, async ({ page, company, serve }) => {
     skipWithout(provider.name, provider.requiredFile);
     const { cluster, origin } = company;
-    const settings = `${await provider.start(company, serve)} --client-id holm --client-secret-file`;
+    const issuer = await provider.start(company, serve);
+    const settings = `${issuer} --groups-separator '${provider.separator}' --client-id holm --client-secret-file`;
     await cluster.sh(`
       echo '${provider.secret}' >secret.txt
       echo wrong >wrong.txt

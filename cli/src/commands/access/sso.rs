@@ -50,6 +50,7 @@ fn settings(issuer: String, client_id: String, typed: Options) -> Result<SetSso,
         ca_certificate: authority.or(typed.no_ca_certificate.then(String::new)),
         scopes: Some(typed.scopes).filter(|scopes| !scopes.is_empty()),
         groups_claim: typed.groups_claim,
+        groups_separator: typed.groups_separator,
         dry_run: false,
     })
 }

@@ -33,6 +33,10 @@ impl Record for SsoStatus {
             field("Authorities", if sso.ca_certificate.is_some() { "stored" } else { "those of each host" }),
             field("Scopes", sso.scopes.join(" ")),
             field("Groups claim", &sso.groups_claim),
+            field(
+                "Groups separator",
+                sso.groups_separator.as_ref().map_or_else(|| "none".into(), |it| format!("{it:?}")),
+            ),
             redirect,
         ])
     }

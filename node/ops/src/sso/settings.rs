@@ -77,6 +77,7 @@ pub(super) fn merged(body: &SetSso, current: Option<&Sso>) -> Sso {
     let secret = body.client_secret.as_ref().map(|it| Secret::new(it.trim().as_bytes().to_vec()));
     let ca_certificate = body.ca_certificate.clone().or_else(|| kept?.ca_certificate.clone());
     let groups_claim = body.groups_claim.as_deref().or(kept.map(|it| it.groups_claim.as_str()));
+    let separator = body.groups_separator.clone().or_else(|| kept?.groups_separator.clone());
     Sso {
         issuer: body.issuer.trim().to_owned(),
         client_id: client_id.to_owned(),
@@ -84,7 +85,7 @@ pub(super) fn merged(body: &SetSso, current: Option<&Sso>) -> Sso {
         ca_certificate: ca_certificate.filter(|it| !it.trim().is_empty()),
         scopes: body.scopes.as_ref().or(kept.map(|it| &it.scopes)).cloned().unwrap_or_default(),
         groups_claim: groups_claim.unwrap_or(DEFAULT_GROUPS_CLAIM).trim().to_owned(),
-        groups_separator: None,
+        groups_separator: separator.filter(|it| !it.is_empty()),
         key: Secret::new(Digest::of(new_secret().as_bytes()).0.to_vec()),
     }
 }
@@ -133,6 +134,7 @@ pub fn status(state: &State) -> SsoStatus {
         ca_certificate: sso.ca_certificate.clone(),
         scopes: sso.scopes.clone(),
         groups_claim: sso.groups_claim.clone(),
+        groups_separator: sso.groups_separator.clone(),
     });
     let mut warnings = Vec::new();
     if sso.is_some() && state.access.groups.is_empty() {
@@ -183,6 +185,7 @@ pub(super) fn for_provider(state: &State, sso: &Sso) -> Result<Settings> {
         client_secret: sso.client_secret.as_ref().map(|it| String::from_utf8_lossy(it.reveal()).into_owned()),
         ca_certificate: sso.ca_certificate.clone(),
         groups_claim: sso.groups_claim.clone(),
+        groups_separator: sso.groups_separator.clone(),
         redirect_uri,
     })
 }

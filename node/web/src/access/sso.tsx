@@ -45,6 +45,7 @@ export function SingleSignOn(): VNode {
                 'Client secret': sso && (sso.has_client_secret ? 'Stored' : 'None'),
                 Scopes: sso?.scopes.join(' '),
                 'Groups claim': sso?.groups_claim,
+                'Groups separator': sso?.groups_separator && `"${sso.groups_separator}"`,
                 'Redirect URI': redirectUri ?? 'Set a web name first.',
               }}
             />
@@ -82,6 +83,7 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
     secret: '',
     scopes: present?.scopes.join(' ') ?? '',
     claim: present?.groups_claim ?? 'groups',
+    separator: present?.groups_separator ?? '',
     authority: present?.ca_certificate ?? '',
   });
   const isSameClient = values.issuer.trim() === present?.issuer && values.client.trim() === present.client_id;
@@ -94,6 +96,7 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
     ca_certificate: values.authority.trim(),
     scopes: words(values.scopes),
     groups_claim: values.claim.trim(),
+    groups_separator: values.separator || (present?.groups_separator ? '' : undefined),
   };
 
   async function submit(): Promise<undefined> {
@@ -112,6 +115,7 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
         'no-ca-certificate': Boolean(present?.ca_certificate) && !body.ca_certificate,
         scope: body.scopes,
         'groups-claim': body.groups_claim,
+        'groups-separator': body.groups_separator === undefined ? undefined : [body.groups_separator],
       })}
       submitLabel="Test and save"
       onSubmit={submit}
@@ -143,6 +147,11 @@ function ProviderPanel({ present, redirectUri }: { present?: SsoSettings | null;
             {...bind('claim')}
             required
             help="A name, or a path such as `realm_access.roles`."
+          />
+          <TextField
+            label="Groups separator"
+            {...bind('separator')}
+            help="For a claim that is one text, such as `,`. Without it, that text is one group."
           />
           <TextField label="Scopes" {...bind('scopes')} placeholder="profile email groups" />
           <TextFileField
