@@ -34,7 +34,7 @@ pub enum Verb {
     /// Set them in advance. The cells then find a top that you restore at one of these addresses. They resolve a DNS
     /// name again for each attempt.
     Standby(Standby),
-    /// Leave the top. The VMs stay in this cluster.
+    /// Leave the top. The VMs stay in this cluster, and the copies of the top's access tokens are deleted.
     Leave(Leave),
     /// List the cells of this cluster.
     List,
@@ -56,7 +56,8 @@ pub enum Verb {
     Drain(Target),
     /// Remove a cell that cannot run `holm cell leave` itself.
     ///
-    /// Its VMs are no longer listed in this cluster. If the cell is still running, its VMs keep running.
+    /// Its VMs are no longer listed in this cluster. If the cell is still running, its VMs keep running. It
+    /// deletes its copies of this cluster's access tokens, and then needs a token of its own or root on one of its nodes.
     Remove(Remove),
 }
 

@@ -102,5 +102,7 @@ async fn leave(cx: &Context, typed: &Leave) -> Result<(), Error> {
     let deleted: Deleted = cx.client.for_store().write(Method::DELETE, &target, &(), "holm cell top").await?;
     crate::output::warn(&deleted.warnings);
     let top = deleted.name.clone().unwrap_or_default();
-    cx.output.done(&deleted, &format!("this cluster is no longer a cell of {top}. Its VMs keep running"))
+    let ended: String = deleted.ended.iter().flat_map(|it| ["\nended: ", it]).collect();
+    cx.output
+        .done(&deleted, &format!("this cluster is no longer a cell of {top}. Its VMs keep running{ended}"))
 }

@@ -10,14 +10,15 @@ use std::time::{Duration, Instant};
 use axum::Router;
 use axum::body::Body;
 use futures::FutureExt;
+use holm_api::Problem;
 use holm_model::cell::Top;
 use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Actor, ClusterId, Command, Proposal};
 use holm_node_base::app::{App, Shared};
-use holm_node_base::peer::Peer;
 use holm_node_base::peer::frames::disable_tcp_keepalive;
 use holm_node_base::peer::uplink::{self, Security};
+use holm_node_base::peer::{Peer, read_body};
 use holm_node_base::tasks::{Attempt, Backoff, Supervisor};
 use hyper::{Request, StatusCode};
 use parking_lot::Mutex;
@@ -28,6 +29,7 @@ use uuid::Uuid;
 
 use super::connection::{Connection, Counts, Slot};
 use super::exchange::{CELL_ID, LINK, PROBE, PROTOCOL, SESSION};
+use super::leave::drop_tokens;
 use super::secret;
 
 pub(super) const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(15);
@@ -38,7 +40,9 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), RECONNECT_PAUS
 const FAILURES_BEFORE_REST: u32 = 8;
 const REST_INTERVALS: u32 = 5;
 const TIMEOUT: Duration = Duration::from_secs(15);
-/// The top has removed this cell if all its nodes have refused it for so long.
+/// The longest refusal that is read.
+const REFUSAL_MAX_BYTES: usize = 1 << 16;
+/// The top has forgotten this cell if all its nodes have refused it for so long.
 const REMOVED_AFTER: Duration = Duration::from_secs(20);
 
 /// Keeps connections to the top while this process leads a cell, until cancelled.
@@ -109,7 +113,7 @@ async fn link_to_all(app: &Shared, top: &Top, router: &Router) {
 struct Refusals(Mutex<BTreeMap<String, Instant>>);
 
 impl Refusals {
-    /// Notes a refusal. Whether all nodes have refused this cell for so long that the top has surely removed it: a node that was
+    /// Notes a refusal. Whether all nodes have refused this cell for so long that the top has surely forgotten it: a node that was
     /// only slow knows it by now.
     fn are_final(&self, app: &App, address: &str, top: &Top) -> bool {
         let mut refused = self.0.lock();
@@ -123,7 +127,11 @@ impl Refusals {
     }
 }
 
-async fn leave(app: &Shared, top: &Top) {
+/// A cell that the top has only forgotten, as after a restore, keeps the top's tokens. They can be its only logins.
+async fn leave(app: &Shared, top: &Top, is_removed: bool) {
+    if is_removed && let Err(error) = drop_tokens(app, "top").await {
+        return tracing::debug!(%error, "cannot delete the copies of the top's tokens. Holm will try again");
+    }
     tracing::warn!(top = top.name, "the top has removed this cluster, which is no longer a cell");
     let actor = Actor { name: "top".to_owned(), project: String::new() };
     let (seen, command) = (app.raft.state().state.revision, Command::SetTop(SetTop { top: None }));
@@ -159,8 +167,11 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
             }
             Err(error) => {
                 tracing::debug!(top = top.name, address, %error, "cannot reach a node of the top");
-                if matches!(error, DialError::UnknownCell) && refusals.are_final(&app, &address, &top) {
-                    leave(&app, &top).await;
+                let is_removed = matches!(error, DialError::Removed);
+                if is_removed
+                    || matches!(error, DialError::UnknownCell) && refusals.are_final(&app, &address, &top)
+                {
+                    leave(&app, &top, is_removed).await;
                 }
                 failures = failures.saturating_add(1);
                 tokio::time::sleep(BACKOFF.pause_after(failures)).await;
@@ -178,6 +189,8 @@ async fn link_to(app: Shared, address: String, top: Top, router: Router, refusal
 pub enum DialError {
     #[error("the cluster there has no record of this cell")]
     UnknownCell,
+    #[error("the top has removed this cell")]
+    Removed,
     #[error("the top has a different secret for this cell")]
     WrongSecret,
     #[error(transparent)]
@@ -244,7 +257,13 @@ async fn open(
             Err(refusal) => refusal,
         };
     match refusal.status() {
-        StatusCode::UNAUTHORIZED => Err(DialError::UnknownCell),
+        StatusCode::UNAUTHORIZED => {
+            let body = tokio::time::timeout(TIMEOUT, read_body(refusal, REFUSAL_MAX_BYTES))
+                .await
+                .map_err(io::Error::other)??;
+            let field = serde_json::from_slice::<Problem>(&body).ok().and_then(|it| it.field);
+            Err(if field.as_deref() == Some(CELL_ID) { DialError::Removed } else { DialError::UnknownCell })
+        }
         StatusCode::FORBIDDEN => Err(DialError::WrongSecret),
         status => Err(io::Error::other(format!("the top responded with {status}")).into()),
     }

@@ -11,6 +11,7 @@ pub mod dial;
 pub mod exchange;
 pub mod fetch;
 mod host_exchange;
+pub mod leave;
 pub mod moving;
 pub mod outcome;
 mod poll;

@@ -20,7 +20,7 @@ use holm_node_base::app::App;
 use holm_node_base::audit::notes;
 use holm_node_cells::exchange::{Join, Joined, Names};
 
-use super::access_tokens::cells::kept_by_former_cell;
+use super::access_tokens::cells::left_in_former_cell;
 use super::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform};
 use crate::audit::removal::prepare_cell;
 
@@ -63,16 +63,8 @@ pub async fn remove(
         }))
     })
     .await?;
-    let copies: Vec<&str> =
-        cell.into_iter().flat_map(|id| before.state.tokens_for_cell(id)).map(|it| it.name.as_str()).collect();
-    let mut warnings = Vec::from_iter(kept_by_former_cell(name, &copies));
     let record = cell.and_then(|id| before.state.cells.cells.get(&id));
-    if record.is_some_and(|it| it.common != before.state.common_as_of()) {
-        warnings.push(format!(
-            "the former cell {name} has not confirmed the top's latest changes, so removed people and deleted tokens \
-             may still have access there. Check with `holm access token list` there"
-        ));
-    }
+    let mut warnings = record.map(|it| left_in_former_cell(&before.state, it)).unwrap_or_default();
     if let Some(loss) = loss {
         warnings.push(loss.report(app, intent).await);
     }

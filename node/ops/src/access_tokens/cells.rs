@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use holm_api::sso::SsoStatus;
 use holm_api::{Code, List};
-use holm_model::ClusterId;
 use holm_model::cell::Cell;
+use holm_model::{ClusterId, State};
 use holm_node_base::app::App;
 use holm_node_cells::client::{CellClient, RequestError};
 use serde::de::DeserializeOwned;
@@ -53,13 +53,25 @@ async fn pages<T: DeserializeOwned>(app: &App, cell: ClusterId, collection: &str
     None
 }
 
-/// The warning about the top's tokens in a former cell. They stay, because they can be its only logins.
-pub fn kept_by_former_cell(cell: &str, names: &[&str]) -> Option<String> {
-    (!names.is_empty()).then(|| {
-        format!(
-            "the former cell {cell} keeps its copies of the top's access tokens, and deleting them on the top no longer \
-             affects it. Create a token of its own there, and then run `holm access token delete --if-exists {}` there",
-            names.join(" ")
-        )
-    })
+/// The warnings about the top's tokens in a cell that is removed from `state`.
+pub fn left_in_former_cell(state: &State, cell: &Cell) -> Vec<String> {
+    let (name, mut warnings) = (&cell.name, Vec::new());
+    let copies = Vec::from_iter(state.tokens_for_cell(cell.id).map(|it| it.name.as_str())).join(" ");
+    if !copies.is_empty() {
+        let how_long = match state.cell_drops_tokens(cell.id) {
+            true => "until it next reaches this top, which a connected cell does within seconds",
+            false => "because it or this top is not known to have cluster version 11",
+        };
+        warnings.push(format!(
+            "the former cell {name} keeps its copies of the top's access tokens {how_long}. To delete them now, run \
+             `holm access token delete --if-exists {copies}` there"
+        ));
+    }
+    if cell.common != state.common_as_of() {
+        warnings.push(format!(
+            "the former cell {name} has not confirmed the top's latest changes, so removed people and deleted tokens \
+             may still have access there. Check with `holm access token list` there"
+        ));
+    }
+    warnings
 }

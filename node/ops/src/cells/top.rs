@@ -1,16 +1,17 @@
 //! Joins another cluster as a cell, and leaves it.
 
 use holm_api::{Code, JoinTop};
-use holm_model::access::AccessRole;
+use holm_model::access::{AccessMode, AccessRole};
 use holm_model::command::SetTop;
 use holm_model::secret::{Digest, Secret};
 use holm_model::{Command, State as Model, cell, limits};
 use holm_node_base::app::App;
 use holm_node_cells::exchange::{CLASHES, JOIN, Join, Joined, LEAVE, NAMES_AT_ONCE, Names};
+use holm_node_cells::leave::drop_tokens;
 use holm_node_cells::top_client::{self, TopEndpoint, post};
 use holm_trust::token::{CellInvitation, new_secret};
 
-use crate::{Accepted, Basis, Failure, Intent, READ_TIMEOUT, Result, perform};
+use crate::{Accepted, Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform};
 
 /// Most equal names in a message.
 const SHOWN: usize = 20;
@@ -67,17 +68,18 @@ pub(super) fn read_token(token: &str) -> Result<(CellInvitation, Option<Digest>)
     Ok((invitation, fingerprint))
 }
 
-/// Leaves the top, and returns its last record and a warning about unsent audit records.
+/// Leaves the top. Returns its last record, the names of its deleted tokens, and a warning about unsent audit records.
 /// With `without_top`, the top does not need to be reachable.
 pub async fn leave(
     app: &App,
     intent: &Intent,
     without_top: bool,
-) -> Result<(Accepted, cell::Top, Option<String>)> {
+) -> Result<(Accepted, cell::Top, Vec<String>, Option<String>)> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
     let published = app.raft.read(READ_TIMEOUT).await?;
     let top = published.state.top.clone().ok_or_else(no_cell)?;
+    check_own_login(app, &published.state, &intent.caller)?;
     let secret = String::from_utf8_lossy(top.secret.reveal());
     let endpoint = TopEndpoint { addresses: &top.addresses, fingerprint: top.fingerprint, secret: &secret };
     // The top accepts no records after the cell has left.
@@ -94,9 +96,32 @@ pub async fn leave(
             failure => failure,
         })?),
     }
+    drop_tokens(app, &intent.caller.name).await?;
+    let copies =
+        published.state.access.access_tokens.values().filter(|it| published.state.top_of(it).is_some());
+    let dropped = copies.map(|it| it.name.clone()).collect();
     let command = |_: &Model| Ok(Command::SetTop(SetTop { top: None }));
     let accepted = perform(&app.raft, intent, Basis::Local, command).await?;
-    Ok((accepted, top, unsent))
+    Ok((accepted, top, dropped, unsent))
+}
+
+/// An administrator without a shell on a node must not lock themselves out.
+fn check_own_login(app: &App, state: &Model, caller: &Caller) -> Result<()> {
+    let (access, now) = (&state.access, app.raft.now());
+    let mut logins = access.access_tokens.values().chain(access.sign_ins.values());
+    let has_own = logins.any(|it| {
+        it.role == AccessRole::Administrator
+            && it.delegation.is_none()
+            && !it.has_expired(now)
+            && state.top_of(it).is_none()
+    });
+    if has_own || access.mode != AccessMode::Closed || caller.name == Caller::root().name {
+        return Ok(());
+    }
+    let detail =
+        "leaving deletes the top's access tokens here, and this cell has no administrator's token of its own";
+    Err(Failure::new(Code::WrongState, detail)
+        .hint("first run `holm access token create NAME --role administrator` here"))
 }
 
 pub fn no_cell() -> Failure {

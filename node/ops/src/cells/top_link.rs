@@ -50,9 +50,16 @@ pub async fn replace_secret(app: &App, intent: &Intent, body: NewSecret) -> Resu
 /// The refusal of an unknown secret. A cell that is still listed must not conclude that it was removed.
 pub fn unknown_secret(state: &State, cell_id: Option<&str>) -> Failure {
     let cell = cell_id.and_then(|id| id.parse::<ClusterId>().ok());
-    match cell.is_some_and(|cell| state.cells.cells.contains_key(&cell)) {
-        true => Failure::new(Code::Forbidden, "the top has a different secret for this cell"),
-        false => Caller::unknown(),
+    match cell {
+        Some(cell) if state.cells.cells.contains_key(&cell) => {
+            Failure::new(Code::Forbidden, "the top has a different secret for this cell")
+        }
+        // The field makes the cell delete its copies of the top's tokens.
+        Some(cell) if state.access.removed_cells.contains(&cell) => {
+            Failure::new(Code::Unauthenticated, "the top has removed this cell")
+                .field(holm_node_cells::exchange::CELL_ID)
+        }
+        _ => Caller::unknown(),
     }
 }
 
@@ -99,7 +106,7 @@ async fn join_again(top: &Top, cell: ClusterId, address: String, token: &str) ->
 fn not_connected(address: &str, error: &DialError) -> Failure {
     let detail = format!("cannot connect to the top at {address}: {error}");
     match error {
-        DialError::UnknownCell | DialError::WrongSecret => Failure::new(Code::WrongState, detail).hint(USE_A_TOKEN),
+        DialError::UnknownCell | DialError::Removed | DialError::WrongSecret => Failure::new(Code::WrongState, detail).hint(USE_A_TOKEN),
         DialError::Failed(_) => Failure::new(Code::TopUnreachable, detail).hint(format!(
             "check the address and the firewall. If the top has another certificate authority now, {USE_A_TOKEN}"
         )),

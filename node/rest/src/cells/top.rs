@@ -57,8 +57,8 @@ async fn join(State(app): State<Shared>, change: Change<JoinTop>) -> Result<Answ
 
 /// Leave the top.
 ///
-/// The VMs remain in this cluster, and the top no longer lists them. `warnings` names the top's access tokens, which
-/// stay valid here.
+/// The VMs remain in this cluster, and the top no longer lists them. The copies of the top's access tokens are
+/// deleted, and `ended` names them.
 #[documented(delete, path = "/v1/top", tag = "top", params(LeaveTopQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
 async fn leave(
@@ -66,12 +66,10 @@ async fn leave(
     Query(query): Query<LeaveTopQuery>,
     change: Change<NoBody>,
 ) -> Result<Answer<Deleted>> {
-    let (accepted, top, unsent) = ops::cells::top::leave(&app, &change.intent, query.without_top).await?;
-    let tokens = accepted.published.state.access.access_tokens.values();
-    let copies = tokens.filter(|it| top.common.access_tokens.get(&it.name) == Some(&it.secret));
-    let names: Vec<&str> = copies.map(|it| it.name.as_str()).collect();
+    let (accepted, top, dropped, unsent) =
+        ops::cells::top::leave(&app, &change.intent, query.without_top).await?;
     let mut answer = Answer::deleted(&accepted, top.id.to_string(), Some(top.name));
-    answer.body.warnings.extend(ops::access_tokens::cells::kept_by_former_cell(&top.cell, &names));
+    answer.body.ended = dropped.iter().map(|name| format!("the token {name}")).collect();
     answer.body.warnings.extend(unsent);
     Ok(answer)
 }

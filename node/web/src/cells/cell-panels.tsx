@@ -87,7 +87,7 @@ function RemoveCellPanel({ cell: { id, name } }: { cell: Cell }): VNode {
     >
       <Callout
         tone="warn"
-        text="This cluster no longer lists or manages the cell's VMs, which keep running. If the cell still exists, choose Leave on its own Cells page instead."
+        text="This cluster no longer lists or manages the cell's VMs, which keep running. This cluster's access tokens stop working there. If the cell still exists, choose Leave on its own Cells page instead."
       />
       <CheckField
         label={`${name} is permanently gone`}

@@ -166,7 +166,7 @@ function LeavePanel({ top }: { top: string }): VNode {
       notice={`This cluster has left ${top}.`}
       request={() => write('delete', '/v1/top', { query: { without_top: isAlone || undefined } })}
     >
-      <p>All VMs stay in this cluster, and {top} no longer lists them.</p>
+      <p>All VMs stay in this cluster, and {top} no longer lists them. Its access tokens stop working here.</p>
       <CheckField label={`Leave even if ${top} cannot be reached`} {...bind('isAlone')} />
     </ConfirmPanel>
   );
