@@ -21,6 +21,26 @@ async fn get(daemon: &Daemon, session: &str, path: &str) -> Value {
 }
 
 #[tokio::test]
+async fn rotation_replaces_the_key_of_the_sessions() {
+    let mut daemon = Daemon::first().await;
+    crate::closed::close(std::slice::from_mut(&mut daemon)).await;
+    let key = async |daemon: &Daemon| {
+        let backup = daemon.get("/v1/cluster/backup").await.expect(200);
+        holm_model::snapshot::decode(&backup.bytes).unwrap().openstack.unwrap().key
+    };
+    let (session, former) = (log_in(&daemon).await, key(&daemon).await);
+    daemon.post("/v1/access/rotate", json!({})).await.expect(202);
+    let is_replaced =
+        async |it: &Daemon| (it.get("/v1/access").await.json["needs_new_authority"] == false).then_some(());
+    daemon.until("the authority is replaced", is_replaced).await;
+    assert!(key(&daemon).await != former, "the key is still the same");
+    daemon
+        .send(Method::GET, "/compute/v2.1/servers", &[("x-auth-token", &session)], Bytes::new())
+        .await
+        .expect(401);
+}
+
+#[tokio::test]
 async fn both_services_list_no_floating_ips() {
     const NOVA: &str = "/compute/v2.1/os-floating-ips";
     let daemon = Daemon::first().await;
