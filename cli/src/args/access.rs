@@ -21,7 +21,7 @@ pub enum Verb {
     /// Replace the cluster's certificate authority and the keys of all nodes.
     ///
     /// Use this after a machine is stolen. First remove its node with `holm node remove`. VMs keep running, and
-    /// logins and access tokens stay valid. Join tokens become invalid. A node that is down replaces its key when it
+    /// logins and access tokens stay valid. Join tokens and OpenStack sessions become invalid. A node that is down replaces its key when it
     /// returns.
     Rotate(Rotate),
     /// Manage the name and the certificate of the web page.
@@ -127,20 +127,26 @@ pub enum PersonVerb {
         #[arg(required = true, value_name = "TOKEN")]
         tokens: Vec<String>,
     },
-    /// Remove the owner of tokens, for example of one that a program must keep.
+    /// Declare tokens services, which have no owner and outlast the removal of their creator.
     Unlink {
         /// The names of the tokens.
         #[arg(required = true, value_name = "TOKEN")]
         tokens: Vec<String>,
     },
-    /// Remove a person, with their sessions, open consoles and personal tokens.
+    /// Remove a person, with their sessions, open consoles and tokens.
     ///
-    /// Their account and email address can no longer sign in. The command names the access that remains, such as tokens
-    /// that they created. Repeat it to check a cell that was away. It exits with 1 if an account or a token that is
-    /// probably theirs remains.
+    /// Their account and email address can no longer sign in. The command refuses while tokens that they have created
+    /// have no owner. It exits with 3 while a cell is away, and with 1 if an account or a token that is probably theirs
+    /// remains. Repeat it to check again.
     Remove {
-        /// The name of the person, or of their token.
+        /// The name of the person, or of a token that has no owner.
         name: String,
+        /// Also delete the tokens that the person has created and that have no owner.
+        #[arg(long)]
+        delete_tokens: bool,
+        /// Keep those tokens, and declare them services. The person may still know their secrets.
+        #[arg(long, conflicts_with = "delete_tokens")]
+        keep_as_services: bool,
     },
     /// Let a removed person sign in and get a token again.
     Readmit {
@@ -188,9 +194,12 @@ pub struct CreateToken {
     /// Prometheus can authenticate this way.
     #[arg(long, value_name = "FILE")]
     pub certificate: Option<PathBuf>,
-    /// The person who owns the token. Removing that person deletes it.
+    /// The person who owns the token. Removing that person deletes it [default: the person with the token's name, or you].
     #[arg(long = "owner", value_name = "PERSON")]
     pub person: Option<String>,
+    /// Declare that the token belongs to a program. It has no owner, and stays valid when you are removed.
+    #[arg(long, conflicts_with = "person")]
+    pub service: bool,
 }
 
 /// The permissions of a token.

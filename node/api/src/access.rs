@@ -126,13 +126,16 @@ pub struct AccessToken {
     /// The name of the person who owns the token. Removing that person deletes it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
+    /// Whether the token belongs to a program, so that it outlasts the removal of its creator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub service: bool,
 }
 
 /// Body of `PATCH /v1/access-tokens/{token}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PatchAccessToken {
-    /// The name of the person who owns the token. An empty text removes the owner.
+    /// The name of the person who owns the token. An empty text declares the token a service.
     pub person: String,
 }
 
@@ -185,9 +188,13 @@ pub struct CreateAccessToken {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schema(value_type = Vec<Term>)]
     pub cells: Vec<Requirement>,
-    /// The name of the person who owns the token. It gives the token none of that person's rights.
+    /// The name of the person who owns the token. It gives the token none of that person's rights. The default is the
+    /// person with the token's name, or else the caller's person.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
+    /// Declares that the token belongs to a program, so that it has no owner and outlasts the removal of its creator.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub service: bool,
 }
 
 /// The caller of a request.

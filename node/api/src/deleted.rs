@@ -20,11 +20,14 @@ pub struct Deleted {
     /// How long the trash keeps the deleted disks at most. Omitted if it does not keep them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trash_ms: Option<u64>,
-    /// For a removed person, the sign-ins and tokens that have ended.
+    /// For a removed person, or a cell that has left, the sign-ins and tokens that have ended.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub ended: Vec<String>,
     /// For a removed person, those `warnings` that name access which is probably theirs and does not end by itself. For a
     /// removed node, those that say why its machine must stay on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub remaining: Vec<String>,
+    /// For a removed person, those `warnings` that name a cell which has not confirmed the removal. Repeat the request later.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<String>,
 }

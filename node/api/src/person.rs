@@ -1,7 +1,8 @@
 //! People, with their grants and their tokens.
 
+pub use holm_model::access::UnownedTokens;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
+use utoipa::{IntoParams, ToSchema};
 use uuid::Uuid;
 
 use crate::access::{AccessRole, Grant};
@@ -50,6 +51,18 @@ pub struct SetPerson {
     /// The name in any script. Omit it to keep the present one. An empty text returns to the provider's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub display_name: Option<String>,
+}
+
+/// Query parameters for removing a person.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields, default)]
+#[into_params(parameter_in = Query)]
+pub struct RemovePersonQuery {
+    /// Deletes the tokens that the person has created and that have no owner, or keeps them as services. Without it, such
+    /// tokens prevent the removal.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[param(inline)]
+    pub unowned_tokens: Option<UnownedTokens>,
 }
 
 /// A person who can sign in and get a token again.

@@ -4,7 +4,7 @@ pub mod cells;
 pub mod last_use;
 
 use holm_api::{CreateAccessToken, PatchAccessToken};
-use holm_model::access::{AccessRole, Grant};
+use holm_model::access::{Access, AccessRole, Grant};
 use holm_model::command::PeopleChange;
 use holm_model::reply::Kind;
 use holm_model::secret::Digest;
@@ -15,7 +15,7 @@ use holm_trust::holder_of;
 use holm_trust::token::new_secret;
 
 use super::placement::convert::to_requirement;
-use super::{Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform};
+use super::{Accepted, Basis, Caller, Failure, Intent, Project, Result, checked_name, perform};
 
 /// Creates a token. Also returns its secret, unless the request is a repetition or the token is for a certificate.
 pub async fn create(
@@ -58,16 +58,37 @@ pub async fn create(
         role: grant.role,
         project: grant.project,
         cells: grant.cells,
-        person: body.person.clone(),
-        is_service: false,
+        person: None,
+        is_service: body.service,
         ttl_ms: body.ttl_s.map(|ttl| ttl.saturating_mul(1_000)),
     };
-    let accepted =
-        perform(&app.raft, intent, Basis::Local, |_| Ok(Command::CreateAccessToken(create.clone()))).await?;
+    let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
+        let person = owner(&state.access, &intent.caller, body)?;
+        Ok(Command::CreateAccessToken(command::CreateAccessToken { person, ..create.clone() }))
+    })
+    .await?;
     // After a repeated request, the record holds the digest of the first secret, which was shown only then.
     let record = accepted.published.state.access.access_tokens.get(&create.name);
     let is_new = body.certificate.is_none() && record.is_some_and(|record| record.secret == digest);
     Ok((accepted, is_new.then(|| format!("{TOKEN_PREFIX}{secret}"))))
+}
+
+/// The name of the person who will own a new token.
+fn owner(access: &Access, caller: &Caller, body: &CreateAccessToken) -> Result<Option<String>> {
+    let namesake = access.person_named(&body.name);
+    if body.service && (body.person.is_some() || namesake.is_some()) {
+        let failure = Failure::invalid(
+            "service",
+            "cannot be used for a token with an owner or with the name of a person",
+        );
+        return Err(failure.hint("give a service a name of its own, and no owner"));
+    }
+    let creator =
+        caller.person.and_then(|id| access.people.get(&id)).or_else(|| access.person_named(&caller.name));
+    // Another address stands for a person who has not signed in yet.
+    let creator =
+        creator.filter(|it| !body.service && (!body.name.contains('@') || it.is_known_as(&body.name)));
+    Ok(body.person.clone().or_else(|| Some(namesake.or(creator)?.name.clone())))
 }
 
 /// Finds an access token by name, within the caller's limit to cells.
@@ -81,7 +102,7 @@ pub fn find(state: &Model, project: &Project, name: &str) -> Result<String> {
         .ok_or_else(|| Failure::not_found(Kind::AccessToken, name))
 }
 
-/// Sets or removes the owner of an access token.
+/// Sets the owner of an access token, or declares it a service.
 pub async fn link(app: &App, intent: &Intent, name: &str, body: &PatchAccessToken) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.caller.require_all_cells("changing the owner of a token")?;

@@ -1,5 +1,6 @@
 //! Adds, names and removes people, and admits them again.
 
+pub(crate) mod address;
 pub mod grants;
 mod likeness;
 pub mod remaining;
@@ -9,12 +10,13 @@ use std::collections::BTreeMap;
 use holm_api::Code;
 use holm_api::person::SetPerson;
 use holm_api::text::count;
-use holm_model::access::{AccessRole, AccessToken, Person};
+use holm_model::access::{AccessRole, AccessToken, Person, UnownedTokens};
 use holm_model::command::PeopleChange;
-use holm_model::{State, Timestamp, limits};
+use holm_model::{Reason, State, Timestamp, limits};
 use holm_node_base::app::App;
 use uuid::Uuid;
 
+use self::address::has_address;
 use self::likeness::{Likeness, has_lost_letters_of};
 use super::{Accepted, Basis, Failure, Intent, Result, perform};
 
@@ -59,9 +61,13 @@ pub fn ended(name: &str, before: &State, after: &State, now: Timestamp) -> Vec<S
     let is_gone = |it: &&AccessToken| after.access.token_of(it.secret).is_none() && !it.has_expired(now);
     let sign_ins: Vec<_> =
         person.iter().flat_map(|it| before.access.sign_ins_of(it.id)).filter(is_gone).collect();
+    let created = before.access.created_by(name);
     let owned = person.iter().flat_map(|it| before.access.tokens_of(it));
-    let tokens: BTreeMap<_, _> =
-        owned.chain(before.access.tokens_named(name)).map(|it| (&it.name, it)).collect();
+    let tokens: BTreeMap<_, _> = owned
+        .chain(before.access.tokens_named(name))
+        .chain(created.unowned)
+        .map(|it| (&it.name, it))
+        .collect();
     let owners = sign_ins.iter().chain(tokens.values());
     let credentials = owners.flat_map(|it| before.access.credentials_of(it.secret)).map(|(it, _)| it);
     let mut ended = Vec::from_iter((!sign_ins.is_empty()).then(|| count(sign_ins.len(), "sign-in")));
@@ -75,11 +81,21 @@ pub fn ended(name: &str, before: &State, after: &State, now: Timestamp) -> Vec<S
         }
     }));
     ended.extend(credentials.filter(is_gone).map(|it| format!("the application credential {}", it.name)));
+    let joining = created.join_tokens.iter().filter(|it| it.expires_at > now);
+    let joining = joining.filter(|it| !after.access.join_tokens.contains_key(&it.id));
+    ended.extend(
+        joining.map(|it| format!("the {} token {}", if it.for_cells { "cell" } else { "join" }, it.id)),
+    );
     ended
 }
 
 /// Ends the sign-ins of a person, deletes their tokens and the token with this name, and bars them.
-pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> {
+pub async fn remove(
+    app: &App,
+    intent: &Intent,
+    name: &str,
+    unowned: Option<UnownedTokens>,
+) -> Result<Accepted> {
     check_request(intent)?;
     let new_id = Uuid::new_v4();
     let removed = perform(&app.raft, intent, Basis::Fresh, |state| {
@@ -87,7 +103,20 @@ pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
             check_exists(state, name)?;
         }
         check_owner_is_meant(state, name)?;
-        Ok(PeopleChange::Remove { name: name.to_owned(), new_id, unowned: None }.into())
+        // Apply refuses this too, but only from cluster version 11.
+        if unowned.is_none()
+            && let Some(message) = state.access.created_by(name).refusal(name, app.raft.now())
+        {
+            let refusal = Failure::from(Reason::WrongState { message });
+            return Err(match state.supports(holm_model::version::Feature::TokenOwners) {
+                true => refusal,
+                false => refusal.hint(
+                    "these options need `holm cluster upgrade`. Before that, use `holm access token delete`, or give each token to \
+                     another person with `holm access person link`",
+                ),
+            });
+        }
+        Ok(PeopleChange::Remove { name: name.to_owned(), new_id, unowned }.into())
     })
     .await;
     match removed {
@@ -98,11 +127,11 @@ pub async fn remove(app: &App, intent: &Intent, name: &str) -> Result<Accepted> 
     }
 }
 
-/// The name of a token stands for its owner only if it resembles theirs. A leaver's token may have been given to a colleague.
+/// The name of a token stands for its owner only if it is their address. The owner may have created it for a colleague.
 fn check_owner_is_meant(state: &State, name: &str) -> Result<()> {
     let access = &state.access;
     let is_token = access.person_named(name).is_none() && access.tokens_named(name).next().is_some();
-    match access.person_behind(name).filter(|it| is_token && !may_be_known_as(it, name)) {
+    match access.person_behind(name).filter(|it| is_token && !has_address(it, name)) {
         Some(Person { name: owner, .. }) => {
             let hint = format!(
                 "run `holm access person remove {owner}` to remove the owner, or `holm access token delete {name}` to \
@@ -128,7 +157,7 @@ async fn explain_unknown(app: &App, intent: &Intent, name: &str, mut failure: Fa
     let published = app.raft.state();
     let state = &published.state;
     let mut hints = Vec::from_iter(failure.hint.take());
-    if name.contains('@') && !state.access.people.values().any(|it| it.is_known_as(name)) {
+    if name.contains('@') && !state.access.people.values().any(|it| has_address(it, name)) {
         hints.push(format!(
             "to bar this address before its first sign-in, run `holm access token create {name} --role reader` \
              and repeat the removal"
@@ -166,7 +195,7 @@ fn check_exists(state: &State, name: &str) -> Result<()> {
     if state.access.person_named(name).is_some() {
         return Ok(());
     }
-    let hint = match state.access.people.values().find(|it| it.is_known_as(name)) {
+    let hint = match state.access.people.values().find(|it| has_address(it, name)) {
         Some(person) => format!("the person with this address has the name `{}`", person.name),
         None => match similar(state, name).as_slice() {
             [] => "`holm access person list` and `holm access token list` show the names".to_owned(),

@@ -15,7 +15,7 @@ function rowWith(page: Page, action: string): Locator {
   return page.getByRole('row').filter({ has: link(page, action) });
 }
 
-test('removing a person names the tokens that they created @sample', async ({ page, newCluster }) => {
+test('removing a person needs a decision about the tokens that they created @sample', async ({ page, newCluster }) => {
   const cluster = await newCluster(1);
   await cluster.close();
   await openPeople(page, cluster);
@@ -33,10 +33,12 @@ test('removing a person names the tokens that they created @sample', async ({ pa
 
   await link(page, 'Remove a person').click();
   await field(page, 'Name').fill(BEN);
+  await button(page, `Remove ${BEN}`).click();
+  await expect(page.getByRole('dialog').getByRole('alert')).toContainText('no owner: robot');
+  await field(page, 'Tokens that they created and that have no owner').selectOption('keep');
   await submit(page, `Remove ${BEN}`);
-  await expect(notices(page).locator('.warn', { hasText: `Removed ${BEN}` })).toContainText(
-    'holm access token delete robot',
-  );
+  await expect(notices(page)).toContainText(`Removed ${BEN}`);
+  await expect(rowWith(page, 'Delete robot')).toContainText('Service');
   await expect(link(page, `Delete ${BEN}`)).toHaveCount(0);
   await expect(cluster.sh(`HOLM_TOKEN=${login} holm whoami`)).rejects.toThrow();
   await expect(rowWith(page, `Readmit ${BEN}`)).toContainText('removed');
@@ -68,7 +70,7 @@ test('a removal ends the tokens of their owner, and names the access that remain
   await submit(page, 'Done');
   for (const [owner, owned] of [
     [tom, 'laptop, robot'],
-    ['', 'laptop'],
+    ['/service', 'laptop'],
   ] as const) {
     await link(page, 'Owner of robot').click();
     await field(page, 'Owner').selectOption(owner);

@@ -133,6 +133,7 @@ async fn own_token(client: &Client) -> Result<Secret, Error> {
             certificate: None,
             cells: Vec::new(),
             person: None,
+            service: false,
         };
         match token::create_token(client, &body).await {
             Err(Error::Problem(problem)) if problem.code == Code::NameTaken => number += 1,

@@ -1,6 +1,6 @@
 //! `holm access person …`
 
-use holm_api::person::{Person, Readmitted, SetPerson};
+use holm_api::person::{Person, Readmitted, RemovePersonQuery, SetPerson, UnownedTokens};
 use holm_api::text::count;
 use holm_api::{AccessToken, Deleted, ListQuery, PatchAccessToken};
 use hyper::Method;
@@ -41,11 +41,16 @@ pub async fn run(cx: &Context, verb: PersonVerb) -> Result<(), Error> {
         }
         PersonVerb::Link { name, tokens } if name.is_empty() => Err(Error::usage(
             "the name of the person is empty",
-            format!("to remove an owner, run `holm access person unlink {}`", tokens.join(" ")),
+            format!("to declare services, run `holm access person unlink {}`", tokens.join(" ")),
         )),
         PersonVerb::Link { name, tokens } => link(cx, name, &tokens).await,
         PersonVerb::Unlink { tokens } => link(cx, String::new(), &tokens).await,
-        PersonVerb::Remove { name } => remove(cx, &name).await,
+        PersonVerb::Remove { name, delete_tokens, keep_as_services } => {
+            let unowned_tokens = delete_tokens
+                .then_some(UnownedTokens::Delete)
+                .or(keep_as_services.then_some(UnownedTokens::Keep));
+            remove(cx, &name, &RemovePersonQuery { unowned_tokens }).await
+        }
         PersonVerb::Readmit { name } => {
             let target = path::of("people", &name, "/readmit")?;
             let person: Readmitted = cx.client.write(Method::POST, &target, &(), LOOK).await?;
@@ -54,7 +59,7 @@ pub async fn run(cx: &Context, verb: PersonVerb) -> Result<(), Error> {
     }
 }
 
-/// An empty `person` removes the owner.
+/// An empty `person` declares them services.
 async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Error> {
     let (body, mut changed) = (PatchAccessToken { person }, Vec::new());
     let people: Vec<Person> = cx.client.list("/v1/people", &ListQuery::default()).await?;
@@ -73,10 +78,11 @@ async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Err
             )]);
         }
         if cx.output.format == Format::Table {
-            let owner = token
-                .person
-                .as_ref()
-                .map_or_else(|| "has no owner".to_owned(), |it| format!("belongs to {it}"));
+            let owner = match &token.person {
+                Some(person) => format!("belongs to {person}"),
+                None if token.service => "is a service".to_owned(),
+                None => "has no owner".to_owned(),
+            };
             cx.output.done(&token, &format!("the token {name} {owner}"))?;
         }
         changed.push(token);
@@ -84,8 +90,9 @@ async fn link(cx: &Context, person: String, tokens: &[String]) -> Result<(), Err
     if cx.output.format == Format::Table { Ok(()) } else { cx.output.list(&changed) }
 }
 
-async fn remove(cx: &Context, name: &str) -> Result<(), Error> {
-    let removed: Deleted = cx.client.write(Method::DELETE, &path::of("people", name, "")?, &(), LOOK).await?;
+async fn remove(cx: &Context, name: &str, query: &RemovePersonQuery) -> Result<(), Error> {
+    let target = path::with_query(&path::of("people", name, "")?, query, &[]);
+    let removed: Deleted = cx.client.write(Method::DELETE, &target, &(), LOOK).await?;
     let person = removed.name.as_deref().unwrap_or(name);
     let ended: String = removed.ended.iter().flat_map(|it| ["\nended: ", it]).collect();
     cx.output.done(
@@ -93,14 +100,23 @@ async fn remove(cx: &Context, name: &str) -> Result<(), Error> {
         &format!("{person} removed, with their sessions, consoles and personal tokens{ended}"),
     )?;
     warn(&removed.warnings);
+    if !removed.unconfirmed.is_empty() {
+        return Err(Error::OutcomeUnknown {
+            detail: format!(
+                "{person} was removed, but may still have access in {}",
+                count(removed.unconfirmed.len(), "cell")
+            ),
+            hint: Some("repeat this command when `holm cell list` shows every cell as up".into()),
+        });
+    }
     if removed.remaining.is_empty() {
         return Ok(());
     }
     Err(Error::Failed {
         detail: format!("{person} was removed, but probably still has access"),
         hint: Some(
-            "follow the advice in the warnings, except for a namesake. If a token belongs to someone else, record that with \
-             `holm access person link PERSON TOKEN`"
+            "follow the advice in the warnings, except for a namesake. If a token belongs to someone else or to a program, \
+             record that with `holm access person link PERSON TOKEN` or `holm access person unlink TOKEN`"
                 .into(),
         ),
     })

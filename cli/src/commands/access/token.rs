@@ -48,6 +48,7 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
         certificate: None,
         cells: typed.cells,
         person: typed.person,
+        service: typed.service,
     };
     let (token, secret) = create_token(&cx.client, &body).await?;
     let created = Created { login: address.login(secret, token.project.clone()).to_text(), token };
@@ -61,6 +62,7 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
             "To log in as {} ({what}), run `holm login` and paste this login. It will not be shown again.",
             created.token.name
         ));
+        note_owner(&created.token);
         // A script that captures the login must not get the secret into its log.
         let is_interactive = stdout_is_terminal() && std::io::stderr().is_terminal();
         if let Some(secret) = created.token.token.as_ref().filter(|_| is_interactive) {
@@ -70,6 +72,17 @@ pub async fn create(cx: &Context, typed: CreateToken) -> Result<(), Error> {
         }
     }
     Ok(())
+}
+
+/// An owner can be a default, which a user who sets up a program does not expect.
+pub fn note_owner(token: &AccessToken) {
+    if let Some(owner) = token.person.as_ref().filter(|it| !it.eq_ignore_ascii_case(&token.name)) {
+        note(&format!(
+            "The token belongs to {owner}, and is deleted when they are removed. If it is for a program, run \
+             `holm access person unlink {}`.",
+            token.name
+        ));
+    }
 }
 
 /// Admits the holder of a certificate, who needs no token.
@@ -92,6 +105,7 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         certificate: Some(certificate.to_owned()),
         cells: typed.cells.clone(),
         person: typed.person.clone(),
+        service: typed.service,
     };
     let token: AccessToken = cx.client.write(Method::POST, "/v1/access-tokens", &body, LOOK).await?;
     let sentence = format!(
@@ -99,6 +113,9 @@ async fn admit_holder(cx: &Context, typed: &CreateToken, file: &Path) -> Result<
         token.name,
         token.effective_role().as_str()
     );
+    if cx.output.format == Format::Table {
+        note_owner(&token);
+    }
     cx.output.done(&token, &sentence)
 }
 

@@ -13,7 +13,7 @@ use crate::args::Format;
 use crate::args::openstack::Config;
 use crate::client::path;
 use crate::commands::Context;
-use crate::commands::access::token::create_token;
+use crate::commands::access::token::{create_token, note_owner};
 use crate::error::Error;
 use crate::{contexts, output};
 
@@ -42,9 +42,11 @@ pub async fn run(cx: &Context, typed: Config) -> Result<(), Error> {
         certificate: None,
         cells: Vec::new(),
         person: None,
+        service: false,
     };
     let (token, _) =
         create_token(&cx.client, &body).await.map_err(|error| explain_taken(error, &body.name))?;
+    note_owner(&token);
     let urls = auth_urls(cx, cluster, if is_closed { "https" } else { "http" });
     let id = format!("{}{PROJECT_SEPARATOR}{}", token.name, cx.project);
     let mut cloud = json!({

@@ -88,7 +88,7 @@ impl Record for AccessToken {
                 Some((None, true)) => "none recorded".into(),
                 Some((None, false)) | None => "unknown".into(),
             },
-            self.person.clone().unwrap_or_default(),
+            self.person.clone().unwrap_or_else(|| if self.service { "(service)" } else { "" }.into()),
         ]
     }
 
@@ -198,6 +198,7 @@ mod tests {
             created_by: None,
             last_use: None,
             person: None,
+            service: false,
         };
         let tokens = [
             token("ci", AccessRole::Operator, Some("shop"), Some(at("14:30:00"))),

@@ -56,6 +56,63 @@ fn succeeds(cluster: &Cluster, login: &str, line: &str) -> bool {
     logged_in(cluster, login, line).output().unwrap().status.success()
 }
 
+/// The exit code and the errors of a removal, which is repeated until all cells have confirmed it.
+fn confirmed_removal(top: &Cluster, name: &str) -> (i32, String) {
+    until_some("the cells confirm the removal", || {
+        let output = top.run(&format!("access person remove {name}"));
+        Some((output.status.code().filter(|it| *it != 3)?, String::from_utf8(output.stderr).unwrap()))
+    })
+}
+
+fn create_as(cluster: &Cluster, login: &str, token: &str) -> String {
+    let output = logged_in(cluster, login, &format!("access token create {token} --role administrator"))
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn new_token_ends_with_the_person_who_created_it() {
+    let Some(site) = closed(1) else { return };
+    for name in ["anna", "ben", "cem"] {
+        site.good(&format!("access person set {name}"));
+    }
+    let anna = site.good("access token create anna --role administrator");
+    let laptop = create_as(&site, &anna, "laptop");
+    let phone = create_as(&site, &laptop, "phone");
+    for token in ["ben", "desk --owner cem"] {
+        create_as(&site, &anna, token);
+    }
+    assert_eq!(site.json("access token show phone")["person"], "anna");
+    let ci = create_as(&site, &anna, "ci --service");
+    create_as(&site, &ci, "job");
+    site.bad("access token create cem --role reader --service", &["name of a person"]);
+
+    assert_eq!(site.warnings("access person remove anna"), "");
+    assert!(!succeeds(&site, &laptop, "whoami") && !succeeds(&site, &phone, "whoami"));
+    until_tokens(&site, &["ben", "ci", "desk", "job"]);
+}
+
+#[test]
+fn removal_refuses_until_created_tokens_have_an_owner() {
+    let Some(site) = closed(1) else { return };
+    let anna = site.good("access token create anna --role administrator");
+    let cron = create_as(&site, &anna, "cron");
+    for token in ["deep", "ci"] {
+        create_as(&site, &cron, token);
+    }
+    site.bad(
+        "access person remove anna",
+        &["no owner: ci, cron, deep.", "--delete-tokens", "--keep-as-services"],
+    );
+    assert!(site.good("access person unlink ci").contains("is a service"));
+    site.bad("access person remove anna", &["no owner: cron, deep."]);
+    assert_eq!(site.warnings("access person remove anna --keep-as-services"), "");
+    until_tokens(&site, &["ci", "cron", "deep"]);
+    assert_eq!(site.json("access token show deep")["service"], true);
+}
+
 #[test]
 fn advised_commands_remove_the_remaining_access() {
     let Some((top, cell)) = top_and_cell() else { return };
@@ -74,18 +131,24 @@ fn advised_commands_remove_the_remaining_access() {
     );
 
     let (login, remove) = (top.good(&create), format!("access person remove {BEN}"));
-    let removal = top.run(&remove);
-    assert_eq!(removal.status.code(), Some(1), "{removal:?}");
-    assert!(String::from_utf8(removal.stdout).unwrap().contains(&format!("ended: the token {BEN}")));
-    let errors = String::from_utf8(removal.stderr).unwrap();
+    top.bad(&remove, &["no owner: ci.", "--delete-tokens"]);
+    assert!(succeeds(&top, &login, "whoami"));
+    let removal = top.run(&format!("{remove} --delete-tokens"));
+    assert!(
+        String::from_utf8(removal.stdout)
+            .unwrap()
+            .contains(&format!("ended: the token {BEN}\nended: the token ci\nended: the join token"))
+    );
+    let (code, errors) = confirmed_removal(&top, BEN);
+    assert_eq!(code, 1, "{errors}");
     for command in errors.split("error:").next().unwrap().split('`').filter_map(|it| it.strip_prefix("holm "))
     {
         top.good(command);
     }
     assert!(!succeeds(&top, &login, "whoami"));
     until_tokens(&cell, &["anna"]);
-    assert!(cell.list("node token list").is_empty());
-    until("no access remains", || top.warnings(&remove).is_empty());
+    assert!(cell.list("node token list").is_empty() && top.list("node token list").is_empty());
+    until("no access remains", || top.run(&remove).stderr.is_empty());
 
     assert!(top.list("access person list")[0]["removed_at"].is_string());
     top.bad(&create, &["was removed"]);
@@ -106,58 +169,51 @@ fn owned_tokens_end_with_their_person_in_every_cell() {
     until_tokens(&cell, &["anna", "laptop", "phone"]);
     let person = &top.list("access person list")[0];
     assert_eq!((&person["display_name"], &person["tokens"]), (&json!("Özlem"), &json!(["laptop", "phone"])));
-    let removal = top.good("access person remove ozlem");
+    let removal = String::from_utf8(top.run("access person remove ozlem").stdout).unwrap();
     assert!(removal.contains("ended: the token laptop\nended: the token phone"), "{removal}");
     until_tokens(&cell, &["anna"]);
 }
 
 #[test]
-fn removal_remembers_deleted_tokens_and_tells_their_namesakes_apart() {
+fn removal_names_the_tokens_that_a_person_created_in_a_cell() {
     let Some((top, cell)) = top_and_cell() else { return };
     let create = "access token create laptop --role administrator --owner";
     top.good("access person set rita");
     let login = top.good(&format!("{create} rita"));
-    let cron =
-        logged_in(&top, &login, "access token create cron --role administrator").output().unwrap().stdout;
-    assert!(succeeds(&top, &String::from_utf8(cron).unwrap(), "access token create deep --role reader"));
-    assert!(succeeds(&top, &login, "--in-cell berlin access token create script --role reader"));
-    assert!(top.good("access audit --actor rita").contains("cron"));
-    top.good("access token delete laptop");
-    until_tokens(&cell, &["anna", "cron", "deep", "script"]);
-    for _ in 0..2 {
-        let warnings = top.warnings("access person remove rita");
-        assert!(warnings.contains("delete cron deep`") && warnings.contains("delete script`"), "{warnings}");
+    for token in ["script", "till --service"] {
+        assert!(succeeds(
+            &top,
+            &login,
+            &format!("--in-cell berlin access token create {token} --role reader")
+        ));
     }
-    top.good("access person set val");
-    top.good(&format!("{create} val"));
-    let warnings = top.warnings("access person remove val");
-    assert!(!warnings.contains("cron"), "{warnings}");
+    assert!(top.good("access audit --actor rita").contains("script"));
+    top.good("access token delete laptop");
+    until_tokens(&cell, &["anna", "script", "till"]);
+    let (code, errors) = confirmed_removal(&top, "rita");
+    assert!(code == 1 && errors.contains("`holm --in-cell berlin access token delete script`"), "{errors}");
 
     top.good("access person set kai");
     let login = top.good(&format!("{create} kai"));
-    let short =
-        logged_in(&top, &login, "access token create short --role administrator --ttl 5s").output().unwrap();
-    let short = String::from_utf8(short.stdout).unwrap();
-    assert!(succeeds(&top, &short, "access token create leaf --role reader"));
     assert!(succeeds(&top, &login, "--in-cell berlin access token create later --role reader"));
-    assert!(!top.warnings("access person remove rita").contains("later"));
-    until("the token has expired", || !succeeds(&top, &short, "whoami"));
-    assert!(top.warnings("access person remove kai").contains("delete leaf`"));
+    assert!(!confirmed_removal(&top, "rita").1.contains("later"));
 }
 
 #[test]
-fn absent_cell_is_named_and_catches_up() {
+fn removal_is_unconfirmed_while_a_cell_is_away() {
     let Some((top, cell)) = top_and_cell() else { return };
     cell.dev.kill_daemons();
     assert!(top.good("access token show anna").contains("cell berlin did not respond"));
-    let warnings = top.warnings("access person remove anna");
-    assert!(warnings.contains("cell berlin") && warnings.contains("may still have access"), "{warnings}");
+    let removal = top.run("access person remove anna");
+    assert_eq!(removal.status.code(), Some(3), "{removal:?}");
+    assert!(String::from_utf8(removal.stderr).unwrap().contains("cell berlin"));
     cell.good("dev up");
+    assert_eq!(confirmed_removal(&top, "anna"), (0, String::new()));
     until_tokens(&cell, &[]);
 }
 
 #[test]
-fn copies_follow_labels_and_are_named_on_leaving() {
+fn copies_follow_labels_and_end_on_leaving() {
     let Some((top, cell)) = top_and_cell() else { return };
     top.good("access token create desk --role support --cells region=north");
     top.good("cell label berlin region=north");
@@ -167,12 +223,12 @@ fn copies_follow_labels_and_are_named_on_leaving() {
     top.good("cell label berlin region=south");
     until_tokens(&cell, &["anna"]);
 
-    let warnings = cell.warnings("cell leave");
-    assert!(warnings.contains("`holm access token delete --if-exists anna`"), "{warnings}");
-    assert!(cell.json("access token show anna")["created_by"].as_str().unwrap().starts_with("top/"));
-    for cluster in [&top, &cell] {
-        assert!(cluster.good("events --since 0").contains("tokens-kept"));
-    }
+    cell.good("access token create own --role reader");
+    let left = cell.good("cell leave");
+    assert_eq!(cell.good("access token list -o name"), "own\n");
+    assert!(left.contains("ended: the token anna"), "{left}");
+    join(&top, &cell);
+    until_tokens(&cell, &["anna", "own"]);
 }
 
 #[test]
@@ -225,29 +281,34 @@ fn removal_ends_an_open_console() {
 }
 
 #[test]
-fn removing_a_cell_names_its_copies_and_missed_deletions() {
+fn removed_cell_drops_its_copies_when_it_returns() {
     let Some((top, cell)) = top_and_cell() else { return };
     top.good("access token create ci --role reader");
     until_tokens(&cell, &["anna", "ci"]);
     stop(&cell);
-    top.good("access person remove anna");
+    top.good("access token delete anna");
     let warnings = top.warnings("cell remove berlin");
     assert!(warnings.contains("`holm access token delete --if-exists ci`"), "{warnings}");
     assert!(warnings.contains("removed people and deleted tokens"), "{warnings}");
+    cell.good("dev up");
+    until("the cell has left", || !cell.run("cell top").status.success());
+    assert_eq!(cell.good("access token list -o name"), "");
 }
 
 #[test]
-fn rejoining_cell_deletes_only_the_copies_of_that_top() {
-    let Some((top, cell)) = top_and_cell() else { return };
-    cell.good("cell leave");
-    top.good("access person remove anna");
-    let other = closed(1).unwrap();
-    other.good("access token create other --role reader");
-    join(&other, &cell);
-    until_tokens(&cell, &["anna", "other"]);
-    cell.good("cell leave");
+#[ignore = "slow: runs a top and its cells"]
+fn forgotten_cell_keeps_its_copies_until_it_rejoins() {
+    let (Some(top), Some(cell)) = (closed(1), closed(1)) else { return };
+    top.good("access token create anna --role administrator");
+    back_up(&top);
     join(&top, &cell);
-    until_tokens(&cell, &["other"]);
+    top.good("access token create ci --role reader");
+    until_tokens(&cell, &["anna", "ci"]);
+    restore(&top);
+    until("the cell has left", || !cell.run("cell top").status.success());
+    until_tokens(&cell, &["anna", "ci"]);
+    join(&top, &cell);
+    until_tokens(&cell, &["anna"]);
 }
 
 #[test]
@@ -301,14 +362,14 @@ fn restored_cell_drops_a_removed_person_and_restored_top_warns() {
     let Some((top, cell)) = top_and_cell() else { return };
     back_up(&top);
     back_up(&cell);
-    top.good("access person remove anna");
+    confirmed_removal(&top, "anna");
     until_tokens(&cell, &[]);
     restore(&cell);
     until_tokens(&cell, &[]);
 
     assert!(restore(&top).contains("can bring back removed people"));
     until_tokens(&cell, &["anna"]);
-    top.good("access person remove anna");
+    confirmed_removal(&top, "anna");
     until_tokens(&cell, &[]);
 }
 

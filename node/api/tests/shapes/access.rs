@@ -39,6 +39,7 @@ fn access_token() -> AccessToken {
         created_by: None,
         last_use: None,
         person: None,
+        service: false,
     }
 }
 

@@ -2,15 +2,15 @@
 
 mod accounts;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures::future::join_all;
-use holm_model::access::{AccessRole, AccessToken, Person, is_same_name};
+use holm_model::access::{AccessRole, AccessToken, Person};
 use holm_model::cell::Cell;
 use holm_model::{State, limits};
 use holm_node_base::app::App;
 
+use super::address::is_same_address;
 use super::likeness::{Likeness, has_lost_letters_of};
 use crate::access_tokens::cells;
 use crate::{Caller, timestamp};
@@ -22,17 +22,25 @@ const ACCESS_TOKENS: &str = "access";
 /// Access that has not ended.
 pub struct Remainder {
     pub warning: String,
-    /// Whether it probably belongs to the person, and lasts until an administrator acts.
-    pub is_theirs: bool,
+    pub certainty: Certainty,
+}
+
+#[derive(Clone, Copy)]
+pub enum Certainty {
+    /// It probably belongs to the person, and lasts until an administrator acts.
+    Theirs,
+    /// A cell has not shown that the access has ended there.
+    Unconfirmed,
+    Possible,
 }
 
 impl Remainder {
     fn theirs(warning: String) -> Self {
-        Self { warning, is_theirs: true }
+        Self { warning, certainty: Certainty::Theirs }
     }
 
     fn possible(warning: String) -> Self {
-        Self { warning, is_theirs: false }
+        Self { warning, certainty: Certainty::Possible }
     }
 }
 
@@ -49,15 +57,17 @@ pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state:
     names.extend(person.iter().flat_map(|it| it.email.iter().chain([&it.name])).map(String::as_str));
     let mut likenesses = person.map(Likeness::of_person).unwrap_or_default();
     likenesses.push(Likeness::of(name));
-    let mut search =
-        Search { app, caller, state, name, names, likenesses, deleted, person, created_here: Vec::new() };
-    let here = search.tokens_here();
-    search.created_here = search.descendants(&here, BTreeSet::new()).into_iter().map(str::to_owned).collect();
+    let created = before.access.created_by(name);
+    let is_service = |name: &String| state.access.access_tokens.get(name).is_some_and(|it| it.is_service);
+    let unowned = created.unowned.iter().map(|it| it.name.clone()).filter(|it| !is_service(it));
+    let created_here = unowned.chain(created.join_tokens.iter().map(|it| it.id.to_string())).collect();
+    let search = Search { app, caller, state, name, names, likenesses, deleted, person, created_here };
     let (covered, hidden): (Vec<&Cell>, Vec<&Cell>) =
         state.cells.cells.values().partition(|it| caller.covers(state, Some(it.id)));
     let in_cells = join_all(covered.iter().map(|cell| search.in_cell(cell)));
     let (in_cells, in_hidden) = tokio::join!(in_cells, search.in_hidden(&hidden, before));
-    let own = search.accounts().into_iter().chain(search.describe("this cluster", "holm", &here));
+    let own = search.accounts().into_iter().chain(search.describe(None, &search.tokens_here()));
+    let own = own.chain(search.behind_deleted_tokens());
     own.chain(in_cells.into_iter().flatten()).chain(in_hidden.map(Remainder::possible)).collect()
 }
 
@@ -71,11 +81,11 @@ struct Search<'a> {
     likenesses: Vec<Likeness>,
     deleted: Option<&'a AccessToken>,
     person: Option<&'a Person>,
-    /// The [`Self::descendants`] in this cluster, which can have created tokens in cells.
+    /// The tokens of this cluster that the person has created but does not own.
     created_here: Vec<String>,
 }
 
-/// An access token or a valid join token, here or in a cell.
+/// An access token that is not a service, or a valid join token, here or in a cell.
 struct Token {
     /// The word before `token` in its commands.
     noun: &'static str,
@@ -84,7 +94,6 @@ struct Token {
     /// The name of the person who owns it.
     owner: Option<String>,
     created_at: Option<holm_api::Timestamp>,
-    is_in_cell: bool,
     /// It then counts only as the creator of others.
     has_expired: bool,
 }
@@ -98,7 +107,6 @@ impl Token {
             creator,
             owner: None,
             created_at: None,
-            is_in_cell: false,
             has_expired: false,
         })
     }
@@ -110,19 +118,16 @@ fn is_shown_as(person: &Person, name: &str) -> bool {
 
 impl Search<'_> {
     fn is_theirs(&self, name: &str) -> bool {
-        self.names.iter().any(|own| is_same_name(own, name))
+        self.names.iter().any(|own| *own == name || is_same_address(own, name))
     }
 
     /// Whether the person has or had a token with this name. It must not have been another's when `later` was created.
     fn had_token(&self, name: &str, later: Option<&Token>) -> bool {
-        let Some((person, since)) = self.person.and_then(|it| Some((it, it.token_names.get(name)?))) else {
-            return false;
-        };
-        let Some((later, at)) = later.and_then(|it| Some((it, it.created_at.as_ref()?))) else { return true };
+        let Some(person) = self.person.filter(|it| it.token_names.contains_key(name)) else { return false };
         let present = self.state.access.access_tokens.get(name).filter(|it| it.person != Some(person.id));
-        // A cell whose clock is behind must not hide a token.
-        (later.is_in_cell || *at >= timestamp(*since))
-            && present.is_none_or(|it| *at < timestamp(it.created_at))
+        present
+            .zip(later.and_then(|it| it.created_at.as_ref()))
+            .is_none_or(|(it, at)| *at < timestamp(it.created_at))
     }
 
     fn resembles(&self, other: &Likeness) -> bool {
@@ -132,7 +137,7 @@ impl Search<'_> {
     fn tokens_here(&self) -> Vec<Token> {
         let (access, now, grant) = (&self.state.access, self.app.raft.now(), self.caller.grant());
         let tokens = access.access_tokens.values().filter(|it| {
-            let is_own = it.delegation.is_none() && self.state.top_of(it).is_none();
+            let is_own = it.delegation.is_none() && !it.is_service && self.state.top_of(it).is_none();
             is_own && self.caller.includes(&it.grant())
         });
         let tokens = tokens.map(|it| Token {
@@ -141,7 +146,6 @@ impl Search<'_> {
             creator: it.creator.as_ref().map(|it| it.name.clone()),
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
             created_at: Some(timestamp(it.created_at)),
-            is_in_cell: false,
             has_expired: it.has_expired(now),
         });
         let joining = access.join_tokens.values().filter(|it| it.expires_at > now && grant.cells.is_empty());
@@ -152,11 +156,49 @@ impl Search<'_> {
         tokens.chain(joining).collect()
     }
 
+    /// The tokens whose creator was a token that no longer exists. A token that somebody made for a colleague belongs to its
+    /// creator, and so do those that the colleague makes with it.
+    fn behind_deleted_tokens(&self) -> Vec<Remainder> {
+        let (access, now, name) = (&self.state.access, self.app.raft.now(), self.name);
+        let is_removal = self.person.is_some_and(|it| it.removed_at.is_some());
+        let tokens = access
+            .access_tokens
+            .values()
+            .filter(|it| !it.has_expired(now) && self.caller.includes(&it.grant()));
+        let describe = |token: &AccessToken| {
+            let (creator, found) = (token.creator.as_ref()?, &token.name);
+            let made_with = creator.token.filter(|it| access.token_of(*it).is_none())?;
+            let advice = format!("To delete it, run `holm access token delete {found}`");
+            if token.person.is_some()
+                && token.person == creator.person
+                && self.deleted.is_some_and(|it| it.secret == made_with)
+            {
+                let warning = format!(
+                    "the token {found} was created with the token {name}, and is still valid. {advice}"
+                );
+                return Some(if is_removal {
+                    Remainder::theirs(warning)
+                } else {
+                    Remainder::possible(warning)
+                });
+            }
+            let is_untraceable =
+                creator.person.is_none() && access.is_unowned(token) && !self.created_here.contains(found);
+            (is_removal && is_untraceable).then(|| {
+                Remainder::possible(format!(
+                    "the token {found} has no owner, and was created with the deleted token {}, which {name} may have had. {advice}",
+                    creator.name
+                ))
+            })
+        };
+        tokens.filter_map(describe).collect()
+    }
+
     async fn in_cell(&self, cell: &Cell) -> Vec<Remainder> {
-        let (place, holm) = (format!("cell {}", cell.name), format!("holm --in-cell {}", cell.name));
+        let (place, holm) = addressed(cell);
         let is_confirmed = self.confirms(cell).await;
         let (tokens, accounts) = tokio::join!(self.tokens_in(cell), self.accounts_in(cell));
-        let mut warnings = self.describe(&place, &holm, tokens.as_deref().unwrap_or_default());
+        let mut warnings = self.describe(Some(cell), tokens.as_deref().unwrap_or_default());
         let has_responded = tokens.is_some() && accounts.is_some();
         warnings.extend(accounts.into_iter().flatten());
         if self.state.is_ignored_by(cell) {
@@ -175,11 +217,12 @@ impl Search<'_> {
         };
         let is_removal = self.person.is_some_and(|it| it.removed_at.is_some());
         let next = if is_removal { "Repeat the removal later, or check them" } else { "Check them later" };
-        warnings.push(Remainder::possible(format!(
+        let warning = format!(
             "{place} {why}, so {} may still have access there. The cell deletes its copies of deleted tokens when it \
              reaches the top, but keeps its own tokens. {next} with `{holm} access token list`",
             self.name
-        )));
+        );
+        warnings.push(Remainder { warning, certainty: Certainty::Unconfirmed });
         warnings
     }
 
@@ -220,7 +263,7 @@ impl Search<'_> {
         let tokens = tokens.into_iter().filter(|it| {
             let original = self.state.access.access_tokens.get(&it.name);
             let is_copy = original.is_some_and(|original| timestamp(original.created_at) == it.created_at);
-            !is_copy && it.owner.is_none()
+            !is_copy && it.owner.is_none() && !it.service
         });
         let tokens = tokens.map(|it| Token {
             noun: ACCESS_TOKENS,
@@ -228,7 +271,6 @@ impl Search<'_> {
             creator: it.created_by,
             owner: it.person,
             created_at: Some(it.created_at),
-            is_in_cell: true,
             has_expired: it.expires_at.is_some_and(|at| at <= now),
         });
         let joining = joining?.into_iter().filter(|it| it.expires_at > now).filter_map(|it| {
@@ -237,86 +279,93 @@ impl Search<'_> {
         Some(tokens.chain(joining).collect())
     }
 
-    /// The access tokens among `tokens` that the person has created, also through other such tokens. `known` are those of the top.
-    fn descendants<'t>(&self, tokens: &'t [Token], mut known: BTreeSet<&'t str>) -> BTreeSet<&'t str> {
-        let is_new = |it: &&Token, known: &BTreeSet<&str>| {
-            // A token with an owner acts for that person, such as a colleague.
-            let is_unowned = it.noun == ACCESS_TOKENS
-                && it.owner.is_none()
-                && self.state.access.person_named(&it.name).is_none();
-            is_unowned && !known.contains(it.name.as_str()) && self.has_created(it, known)
+    /// Those of a cell's `tokens` without an owner that the person has created, also through other such tokens. A cell does not
+    /// know the people of its top, so it has only the names of the creators.
+    fn created_in_cell<'t>(&self, tokens: &'t [Token]) -> Vec<&'t str> {
+        let mut found = Vec::new();
+        let is_new = |token: &Token, found: &[&str]| {
+            let is_creator = |name: &str| {
+                self.is_theirs(name)
+                    || self.had_token(name, Some(token))
+                    || self.created_here.iter().any(|it| it == name)
+                    || found.contains(&name)
+            };
+            token.owner.is_none()
+                && self.state.access.person_named(&token.name).is_none()
+                && !found.contains(&token.name.as_str())
+                && token.creator.as_deref().is_some_and(is_creator)
         };
-        while let Some(token) = tokens.iter().find(|it| is_new(it, &known)) {
-            known.insert(&token.name);
+        while let Some(token) = tokens.iter().find(|it| is_new(it, &found)) {
+            found.push(token.name.as_str());
         }
-        known
+        found
     }
 
-    fn has_created(&self, token: &Token, descendants: &BTreeSet<&str>) -> bool {
-        token.creator.as_deref().is_some_and(|creator| {
-            self.is_theirs(creator) || self.had_token(creator, Some(token)) || descendants.contains(creator)
-        })
+    /// Whether an access token is probably the person's own. In this cluster, an owner answers that.
+    fn is_held(&self, token: &Token, is_in_cell: bool) -> bool {
+        let holder = token.owner.as_ref().unwrap_or(&token.name);
+        let is_similar = || {
+            self.resembles(&Likeness::of(holder))
+                || self.person.is_some_and(|it| has_lost_letters_of(it, holder) || is_shown_as(it, holder))
+        };
+        // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
+        let is_human = self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
+        let is_device = || is_human && Likeness::of_device_token(holder).iter().any(|it| self.resembles(it));
+        self.is_theirs(holder)
+            || match token.owner {
+                Some(_) => is_in_cell && is_similar(),
+                None => is_similar() || is_device() || is_in_cell && self.had_token(holder, Some(token)),
+            }
     }
 
-    /// Creators are compared by name, because a person keeps their name when their token is replaced.
-    fn describe(&self, place: &str, holm: &str, tokens: &[Token]) -> Vec<Remainder> {
-        // An explicit owner settles a similar name.
+    /// The warnings about the tokens of `cell`, or of this cluster.
+    fn describe(&self, cell: Option<&Cell>, tokens: &[Token]) -> Vec<Remainder> {
+        let (place, holm) = cell.map_or_else(|| ("this cluster".to_owned(), "holm".to_owned()), addressed);
+        let created = match cell {
+            Some(_) => self.created_in_cell(tokens),
+            None => self.created_here.iter().map(String::as_str).collect(),
+        };
+        let valid = tokens.iter().filter(|it| !it.has_expired);
         let (own, others): (Vec<&Token>, Vec<&Token>) =
-            tokens.iter().filter(|it| !it.has_expired).partition(|it| {
-                let holder = it.owner.as_ref().unwrap_or(&it.name);
-                // The name of a program's token, such as `ci`, says nothing about `ci-prod`.
-                let is_human =
-                    self.person.is_some_and(|it| it.signed_in_at.is_some() || it.name.contains('@'));
-                let device = if is_human && it.owner.is_none() {
-                    Likeness::of_device_token(&it.name)
-                } else {
-                    Vec::new()
-                };
-                let has_name_of_token = it.owner.is_none() && self.had_token(&it.name, Some(it));
-                it.noun == ACCESS_TOKENS
-                    && (self.is_theirs(holder)
-                        || has_name_of_token
-                        || device.iter().chain([&Likeness::of(holder)]).any(|name| self.resembles(name))
-                        || self
-                            .person
-                            .is_some_and(|it| has_lost_letters_of(it, holder) || is_shown_as(it, holder)))
-            });
+            valid.partition(|it| it.noun == ACCESS_TOKENS && self.is_held(it, cell.is_some()));
         let could_create = !own.is_empty()
             || self.person.is_some_and(|it| it.signed_in_at.is_some())
             || self.deleted.is_none_or(|it| it.role == AccessRole::Administrator);
         let mut warnings = Vec::new();
         for Token { name, owner, .. } in own {
-            let owned = if owner.is_some() { ", whose owner has the same or a similar name" } else { "" };
+            let owned = owner.as_ref().map(|it| format!(", which belongs to {it}")).unwrap_or_default();
             warnings.push(Remainder::theirs(format!(
                 "{place} still has a valid token named {name}{owned}. To delete it, run `{holm} access token delete {name}`"
             )));
         }
         let name = self.name;
-        let descendants = self.descendants(tokens, self.created_here.iter().map(String::as_str).collect());
         for (noun, kind) in
             [(ACCESS_TOKENS, "access tokens"), ("node", "join tokens"), ("cell", "cell tokens")]
         {
-            let of_kind = || others.iter().filter(|it| it.noun == noun);
-            let created = of_kind().filter(|it| self.has_created(it, &descendants));
-            let (creators, created): (BTreeSet<&str>, Vec<&str>) =
-                created.filter_map(|it| Some((it.creator.as_deref()?, it.name.as_str()))).unzip();
-            if !created.is_empty() {
-                warnings.push(Remainder::possible(format!(
-                    "{place} still has {kind} that were created under the name {}. \
-                     To delete them, run `{holm} {noun} token delete {}`",
-                    Vec::from_iter(creators).join(" or "),
-                    created.join(" ")
+            let names = |wanted: &dyn Fn(&Token) -> bool| {
+                let unowned = others.iter().filter(|it| it.noun == noun && it.owner.is_none());
+                Vec::from_iter(unowned.filter(|it| wanted(it)).map(|it| it.name.as_str()))
+            };
+            let theirs = names(&|it| created.contains(&it.name.as_str())).join(" ");
+            if !theirs.is_empty() {
+                warnings.push(Remainder::theirs(format!(
+                    "{place} still has {kind} without an owner that {name} has created. \
+                     To delete them, run `{holm} {noun} token delete {theirs}`"
                 )));
             }
-            let unknown = of_kind().filter(|it| it.creator.is_none()).map(|it| it.name.as_str());
-            let unknown = Vec::from_iter(unknown).join(", ");
+            let unknown = names(&|it| it.creator.is_none()).join(", ");
             if could_create && !unknown.is_empty() {
                 warnings.push(Remainder::possible(format!(
-                    "{place} has {kind} without a recorded creator, which {name} may have created: {unknown}. \
+                    "{place} has {kind} without an owner or a recorded creator, which {name} may have created: {unknown}. \
                      Review them with `{holm} {noun} token list`"
                 )));
             }
         }
         warnings
     }
+}
+
+/// A cell in a sentence, and the beginning of a command for it.
+fn addressed(cell: &Cell) -> (String, String) {
+    (format!("cell {}", cell.name), format!("holm --in-cell {}", cell.name))
 }

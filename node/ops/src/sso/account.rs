@@ -1,11 +1,13 @@
 //! The part of an account that enters the log.
 
-use holm_model::State;
-use holm_model::access::Identity;
-use holm_model::limits::{self, KEY_BYTES_MAX};
+use holm_model::access::{Access, Identity};
+use holm_model::limits::KEY_BYTES_MAX;
+use holm_model::secret::Digest;
 use holm_model::version::Feature;
+use holm_model::{Message, State, codes};
 use holm_oidc::Account;
 
+use crate::people::address::has_address;
 use crate::people::readable;
 
 pub(super) fn identity(state: &State, account: &Account) -> Identity {
@@ -13,19 +15,25 @@ pub(super) fn identity(state: &State, account: &Account) -> Identity {
     let recorded =
         |name: &Option<String>| readable(name.as_ref()?).filter(|_| state.supports(Feature::Identities));
     let groups = account.groups.iter().flatten();
-    // An address such as `o'hara@…` cannot be a name. As the user name, it is still barred by a removal.
-    let odd_address = account.email.clone().filter(|it| it.contains('@') && !limits::is_email(it));
-    let user_name = account.user_name.clone().filter(|it| it.contains('@') || odd_address.is_none());
     Identity {
         issuer: account.issuer.clone(),
         subject: account.subject.clone(),
         name: in_latin_letters(account.name()),
-        email: account.email.clone().filter(|it| limits::is_email(it)),
+        email: account.email.clone().filter(|it| it.contains('@') && readable(it).as_ref() == Some(it)),
         is_email_unverified: account.is_email_unverified,
         groups: groups.filter(|it| state.access.groups.contains_key(*it)).cloned().collect(),
         full_name: recorded(&account.full_name),
-        user_name: recorded(&user_name.or(odd_address)),
+        user_name: recorded(&account.user_name),
     }
+}
+
+/// Why the person cannot sign in. A new account is also barred by another spelling of a removed person's address.
+pub(super) fn refusal_of(access: &Access, identity: &Identity, attempt: Digest) -> Option<Message> {
+    let is_new = access.person_of(identity).is_none_or(|it| it.issuer.is_empty());
+    let mut removed = access.people.values().filter(|it| is_new && it.removed_at.is_some());
+    let barred = removed
+        .find(|person| identity.email.iter().chain(&identity.user_name).any(|it| has_address(person, it)));
+    barred.map(|it| codes::person_removed(&it.name)).or_else(|| access.admit(identity, attempt).err())
 }
 
 pub(super) fn shown_name(account: &Account) -> Option<String> {

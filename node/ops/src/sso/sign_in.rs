@@ -17,7 +17,7 @@ use holm_oidc::{ATTEMPT_TTL, Account, Attempt, Error, Provider, Recipient, Setti
 use holm_trust::token::new_secret;
 use uuid::Uuid;
 
-use super::account::identity;
+use super::account::{identity, refusal_of};
 use super::settings::{for_provider, trial_key};
 use crate::{
     Basis, Caller, Failure, Intent, Project, READ_TIMEOUT, Result, perform, run_blocking, timestamp,
@@ -158,7 +158,7 @@ fn admitted(state: &State, sso: &Sso, account: &Account, attempt: Digest) -> Res
     }
     let groups = || account.groups.iter().flatten();
     let identity = identity(state, account);
-    let Err(message) = access.admit(&identity, attempt) else { return Ok(identity) };
+    let Some(message) = refusal_of(access, &identity, attempt) else { return Ok(identity) };
     let is_unmapped = message == codes::person_unmapped();
     let mut failure = refusal(Code::Forbidden, message);
     if is_unmapped {
@@ -171,10 +171,20 @@ fn admitted(state: &State, sso: &Sso, account: &Account, attempt: Digest) -> Res
                 sso.groups_claim
             )
         } else {
-            format!("the provider sent these groups: {}", quoted(&sent.join(", ")))
+            let advice = separator_advice(sso, account).map(|it| format!(". {it}")).unwrap_or_default();
+            format!("the provider sent these groups: {}{advice}", quoted(&sent.join(", ")))
         });
     }
     Err(failure)
+}
+
+/// The next step if the only group may be a list in a text.
+pub(super) fn separator_advice(sso: &Sso, account: &Account) -> Option<&'static str> {
+    let only = account.groups.as_ref().filter(|all| all.len() == 1)?.first()?;
+    (sso.groups_separator.is_none() && only.contains([',', ';']) && !only.contains('=')).then_some(
+        "Holm reads the claim as one group. If it has several, an administrator must add `--groups-separator` to \
+         `holm access sso set`",
+    )
 }
 
 fn login(state: &State, token: &AccessToken, secret: &str) -> Option<SsoLogin> {

@@ -10,9 +10,9 @@ use holm_node_base::app::App;
 use holm_oidc::{ATTEMPT_TTL, Attempt, Error, Settings, SignedAccount, quoted};
 use holm_wording::Worded;
 
-use super::account::identity;
+use super::account::{identity, refusal_of};
 use super::settings::{for_provider, merged, rehearse, require_full_administrator, trial_key};
-use super::sign_in::{call, may_be_barred, now};
+use super::sign_in::{call, may_be_barred, now, separator_advice};
 use crate::people::grants;
 use crate::{Failure, Intent, Result};
 
@@ -80,7 +80,7 @@ fn failed(error: &Error) -> Failure {
 fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
     let (access, account) = (&state.access, &signed.account);
     let identity = identity(state, account);
-    let refusal = access.admit(&identity, Digest::of(b"")).err().map(|message| match message == codes::person_unmapped() {
+    let refusal = refusal_of(access, &identity, Digest::of(b"")).map(|message| match message == codes::person_unmapped() {
         true => "none of their groups has rights. To give a group rights, run `holm access group set GROUP --role ROLE`".to_owned(),
         false => message.worded(),
     });
@@ -89,7 +89,7 @@ fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
         may_be_barred(state, &signed).then(|| why.to_owned())
     });
     let known = access.person_of(&identity);
-    let mut warnings = Vec::new();
+    let mut warnings = Vec::from_iter(separator_advice(sso, account).map(str::to_owned));
     if account.groups.is_none() {
         let others = signed.possible_groups_claims();
         let advice = match others.as_slice() {
@@ -111,7 +111,9 @@ fn result(state: &State, sso: &Sso, signed: SignedAccount) -> SsoTrial {
             quoted(error.cause())
         )
     }));
-    if identity.email.is_none() || identity.is_email_unverified {
+    if identity.email.as_deref().is_none_or(|it| !holm_model::limits::is_email(it))
+        || identity.is_email_unverified
+    {
         let warning = "the provider sent no verified email address. Link this person's tokens with `holm access person link`";
         warnings.push(warning.to_owned());
     }

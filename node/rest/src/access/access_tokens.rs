@@ -66,7 +66,7 @@ async fn show(State(app): State<Shared>, request: ShowRequest<AccessToken>) -> R
     Ok(answer)
 }
 
-/// Set or remove the person who owns an access token.
+/// Set the person who owns an access token, or declare it a service.
 ///
 /// The token keeps its name and its rights. Removing the person deletes it.
 #[documented(patch, path = "/v1/access-tokens/{token}", tag = "access-tokens",
@@ -124,6 +124,7 @@ fn shown(state: &Model, token: &access::AccessToken) -> AccessToken {
         token: None,
         last_use: None,
         person: token.person.and_then(|id| state.access.people.get(&id)).map(|it| it.name.clone()),
+        service: token.is_service,
         owner: token
             .delegation
             .as_ref()

@@ -5,15 +5,16 @@ use std::ops::RangeBounds;
 
 use axum::extract::State;
 use axum::http::StatusCode;
-use holm_api::person::{Person, Readmitted, SetPerson};
+use holm_api::person::{Person, Readmitted, RemovePersonQuery, SetPerson};
 use holm_api::{Code, Deleted, List, ListQuery};
 use holm_macros::documented;
 use holm_model::access::{self, Access};
 use holm_node_base::app::Shared;
+use holm_node_ops::people::remaining::Certainty;
 use holm_node_ops::people::{grants, remaining};
 use holm_node_ops::placement::convert::requirement;
 use holm_node_ops::{self as ops, Failure, Result, timestamp};
-use holm_node_server::{Answer, Change, Keys, Named, NoBody, Route, WriteHeaders, route};
+use holm_node_server::{Answer, Change, Keys, Named, NoBody, Query, Route, WriteHeaders, route};
 
 use crate::record::{DeleteRequest, Items, ListRequest, Listed, View};
 
@@ -57,14 +58,18 @@ async fn set_person(
 
 /// Remove a person, with their sessions, consoles, tokens and application credentials, and the token with this name.
 ///
-/// The person's account and email address can no longer sign in. `warnings` names the access that remains, here and in
-/// cells, and `remaining` the part of it that is probably theirs. You can repeat the request to check again.
+/// The person's account and email address can no longer sign in. The request is refused while they have created tokens
+/// that have no owner, unless you set `unowned_tokens`. `warnings` names the access that remains, here and in cells, `remaining`
+/// the part of it that is probably theirs, and `unconfirmed` the cells that are away. You can repeat the request to check again.
 #[documented(delete, path = "/v1/people/{person}", tag = "access",
-    params(("person" = String, Path, description = "Name of the person or of their token"), WriteHeaders),
+    params(("person" = String, Path, description = "Name of the person or of their token"), RemovePersonQuery, WriteHeaders),
     responses((status = 202, body = Deleted)))]
-async fn remove_person(request: DeleteRequest) -> Result<Answer<Deleted>> {
+async fn remove_person(
+    Query(query): Query<RemovePersonQuery>,
+    request: DeleteRequest,
+) -> Result<Answer<Deleted>> {
     let DeleteRequest { app, intent, name: Named(name), before, .. } = &request;
-    let accepted = ops::people::remove(app, intent, name).await?;
+    let accepted = ops::people::remove(app, intent, name, query.unowned_tokens).await?;
     let state = &accepted.published.state;
     let person = state.access.person_named(name).or_else(|| before.state.access.person_behind(name));
     let id = person.map_or_else(|| name.clone(), |it| it.id.to_string());
@@ -73,7 +78,11 @@ async fn remove_person(request: DeleteRequest) -> Result<Answer<Deleted>> {
     let mut answer = Answer::deleted(&accepted, id, Some(shown_name.clone()));
     answer.body.ended = ops::people::ended(name, &before.state, state, app.raft.now());
     for found in remaining::find(app, &intent.caller, name, &before.state, state).await {
-        answer.body.remaining.extend(found.is_theirs.then(|| found.warning.clone()));
+        match found.certainty {
+            Certainty::Theirs => answer.body.remaining.push(found.warning.clone()),
+            Certainty::Unconfirmed => answer.body.unconfirmed.push(found.warning.clone()),
+            Certainty::Possible => {}
+        }
         answer.body.warnings.push(found.warning);
     }
     Ok(answer)

@@ -2,7 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::site::Site;
+use super::site::{Site, assert_refused};
+use crate::daemon::Daemon;
 
 async fn sign_in_as(site: &Site, subject: &str, mut info: Value) -> crate::daemon::HttpResponse {
     (info["sub"], info["groups"]) = (json!(subject), json!(["/help desk"]));
@@ -120,19 +121,15 @@ async fn removal_names_the_accounts_that_match_a_display_name() {
 }
 
 #[tokio::test]
-async fn name_of_a_token_removes_only_an_owner_whom_it_resembles() {
+async fn name_of_a_token_does_not_remove_its_owner() {
     let site = Site::new().await;
     let node = &site.nodes[0];
     let login = sign_in_as(&site, "1", json!({"email": "carl@shops.example"})).await;
-    for name in ["tim", "carl"] {
-        let token = json!({"name": name, "role": "reader", "person": "carl@shops.example"});
-        node.post("/v1/access-tokens", token).await.expect(201);
-    }
-    let refused = node.delete("/v1/people/tim").await;
-    assert!(refused.json["hint"].to_string().contains("`holm access token delete tim`"), "{}", refused.json);
+    let token = json!({"name": "carl", "role": "reader", "person": "carl@shops.example"});
+    node.post("/v1/access-tokens", token).await.expect(201);
+    let refused = node.delete("/v1/people/carl").await;
+    assert!(refused.json["hint"].to_string().contains("`holm access token delete carl`"), "{}", refused.json);
     site.whoami(&login).await.expect(200);
-    node.delete("/v1/people/carl").await.expect(202);
-    site.whoami(&login).await.expect(401);
 }
 
 #[tokio::test]
@@ -153,14 +150,14 @@ async fn removal_names_the_account_at_the_provider_of_a_cell() {
     top.provider.script().user_info["email"] = json!("married@example.com");
     top.login().await.expect(200);
     crate::cells::join(&cell.nodes[0], &top.nodes[0], "berlin").await;
-    let is_warned = async |top: &crate::daemon::Daemon| {
+    let is_warned = async |top: &Daemon| {
         let removed = top.delete("/v1/people/anna@example.com").await.json;
         removed["warnings"].to_string().contains("may still admit married@example.com").then_some(())
     };
     top.nodes[0].until("the removal names the cell", is_warned).await;
     cell.login().await.expect(200);
     let advice = "`holm --in-cell berlin access person remove anna@example.com`";
-    let is_named = async |top: &crate::daemon::Daemon| {
+    let is_named = async |top: &Daemon| {
         let removed = top.delete("/v1/people/anna@example.com").await.json;
         removed["remaining"].to_string().contains(advice).then_some(())
     };
@@ -188,18 +185,81 @@ async fn rewritten_name_does_not_count_as_a_bar_in_a_cell() {
     let path = "/v1/people/uli-shops.example";
     assert!(cell.nodes[0].put(path, json!({})).await.status.is_success());
     cell.nodes[0].delete(path).await.expect(202);
-    let is_warned = async |top: &crate::daemon::Daemon| {
+    let is_warned = async |top: &Daemon| {
         top.delete(path).await.json["warnings"].to_string().contains("no address to bar").then_some(())
     };
     top.nodes[0].until("the removal names the cell", is_warned).await;
 }
 
 #[tokio::test]
-async fn unusual_address_is_barred_for_a_new_account() {
+async fn removed_address_is_barred_in_any_spelling() {
     let site = Site::new().await;
-    let login = sign_in_as(&site, "1", json!({"email": "o'hara@shops.example"})).await;
-    site.nodes[0].delete(&format!("/v1/people/{}", login.json["name"].as_str().unwrap())).await.expect(202);
-    site.provider.script().claims = json!({"sub": "2"});
-    site.provider.script().user_info["sub"] = json!("2");
+    for (n, (removed, again)) in [
+        ("o'hara@shops.example", "o'hara@shops.example"),
+        ("özlem@shops.example", "ÖZLEM@shops.example"),
+        ("zoë@shops.example", "zoe\u{308}@shops.example"),
+        ("strauss@shops.example", "Strauß@shops.example"),
+    ]
+    .into_iter()
+    .enumerate()
+    {
+        let info = json!({"email": removed, "upn": format!("u{n}@directory.example")});
+        let login = sign_in_as(&site, &format!("first{n}"), info).await;
+        site.nodes[0]
+            .delete(&format!("/v1/people/{}", login.json["name"].as_str().unwrap()))
+            .await
+            .expect(202);
+        site.provider.script().claims = json!({"sub": "again"});
+        site.provider.script().user_info = json!({"sub": "again", "email": again, "groups": ["/help desk"]});
+        assert_refused(&site.login().await, 403, "was removed");
+    }
+}
+
+#[tokio::test]
+async fn text_claim_is_split_only_at_the_configured_separator() {
+    let site = Site::new().await;
+    site.provider.script().user_info["groups"] = json!("former,/help desk");
+    assert_refused(&site.login().await, 403, "`--groups-separator`");
+    site.set(json!({"groups_separator": "; "})).await.expect(200);
     site.login().await.expect(403);
+    site.set(json!({"groups_separator": ","})).await.expect(200);
+    assert_eq!(site.set(json!({})).await.json["sso"]["groups_separator"], ",");
+    site.login().await.expect(200);
+    site.set(json!({"groups_separator": ""})).await.expect(200);
+    site.login().await.expect(403);
+}
+
+#[tokio::test]
+async fn cell_does_not_leave_with_its_only_logins() {
+    let (cell, top) = (Site::new().await, Daemon::first().await);
+    let admin = |name: &str| json!({"name": name, "role": "administrator"});
+    let token = top.post("/v1/access-tokens", admin("anna")).await.expect(201).json;
+    crate::cells::join(&cell.nodes[0], &top, "berlin").await;
+    let is_copied =
+        async |it: &Daemon| it.get("/v1/access-tokens/anna").await.status.is_success().then_some(());
+    cell.nodes[0].until("the token is copied", is_copied).await;
+    let bearer = format!("Bearer {}", token["token"].as_str().unwrap());
+    let headers = [("authorization", bearer.as_str())];
+    assert_refused(&cell.browser.send("DELETE /v1/top", &headers).await, 409, "holm access token create");
+    cell.nodes[0].post("/v1/access-tokens", admin("own")).await.expect(201);
+    cell.browser.send("DELETE /v1/top", &headers).await.expect(202);
+    cell.browser.send("GET /v1/whoami", &headers).await.expect(401);
+}
+
+#[tokio::test]
+async fn removal_names_the_token_that_a_colleague_made_with_theirs() {
+    let daemon = Daemon::first().await;
+    let create = async |name: &str, login: Option<&str>| {
+        let body = json!({"name": name, "role": "administrator"}).to_string();
+        let mut headers = vec![("content-type", "application/json")];
+        headers.extend(login.map(|login| ("authorization", login)));
+        let made =
+            daemon.send(hyper::Method::POST, "/v1/access-tokens", &headers, body.into()).await.expect(201);
+        format!("Bearer {}", made.json["token"].as_str().unwrap())
+    };
+    assert!(daemon.put("/v1/people/anna", json!({})).await.status.is_success());
+    let ben = create("ben", Some(&create("anna", None).await)).await;
+    create("laptop", Some(&ben)).await;
+    let deleted = daemon.delete("/v1/access-tokens/ben").await.expect(202).json;
+    assert!(deleted.to_string().contains("holm access token delete laptop"), "{deleted}");
 }

@@ -11,7 +11,7 @@ import { grantText } from '../text/grants';
 import { Badge } from '../widgets/badge';
 import { Callout } from '../widgets/callout';
 import { ConfirmPanel } from '../widgets/confirm-panel';
-import { TextField } from '../widgets/fields';
+import { SelectField, TextField } from '../widgets/fields';
 import { ButtonLink, Loaded, Section } from '../widgets/page';
 import { FormPanel } from '../widgets/panel';
 import { Time } from '../widgets/prose';
@@ -149,21 +149,27 @@ function PersonPanel({ person }: { person?: Person }): VNode {
   );
 }
 
-async function remove(name: string): Promise<undefined> {
-  const reply = await write('delete', '/v1/people/{person}', { path: { person: name }, skipsWait: true });
-  const { ended = [], remaining = [], warnings = [] } = reply;
+type Unowned = '' | 'delete' | 'keep';
+
+async function remove(name: string, unowned: Unowned): Promise<undefined> {
+  const query = { unowned_tokens: unowned || undefined };
+  const reply = await write('delete', '/v1/people/{person}', { path: { person: name }, query, skipsWait: true });
+  const { ended = [], remaining = [], unconfirmed = [], warnings = [] } = reply;
   const person = reply.name ?? name;
   const summary = ended.length > 0 ? `This has ended ${new Intl.ListFormat('en-GB').format(ended)}.` : '';
-  if (remaining.length === 0) notify(`Removed ${person}. ${summary}`, warnings);
+  const open = [...remaining, ...unconfirmed];
+  if (open.length === 0) notify(`Removed ${person}. ${summary}`, warnings);
   else {
-    const others = warnings.filter((warning) => !remaining.includes(warning));
-    notifyFailure(`${person} probably still has access.`, ...remaining, ...others, summary);
+    const others = warnings.filter((warning) => !open.includes(warning));
+    const verdict = remaining.length > 0 ? 'probably still has access' : 'may still have access in a cell';
+    notifyFailure(`${person} ${verdict}.`, ...open, ...others, summary);
   }
 }
 
 /** A person who only has a token is not in the list, so the user can type a name. */
 function RemovePanel({ chosen, people }: { chosen: string; people?: Person[] }): VNode {
   const [typed, setTyped] = useState('');
+  const [unowned, setUnowned] = useState<Unowned>('');
   const name = chosen || typed.trim();
   const self = people?.find(({ id }) => id === currentUser().person);
   const isSelf = [currentUser().name, self?.name, ...(self?.tokens ?? [])].includes(name);
@@ -172,8 +178,11 @@ function RemovePanel({ chosen, people }: { chosen: string; people?: Person[] }):
       action={`Remove ${name || 'a person'}`}
       isDestructive
       isBlocked={!name}
-      command={holm('access person remove', [name || 'NAME'])}
-      request={() => remove(name)}
+      command={holm('access person remove', [name || 'NAME'], {
+        'delete-tokens': unowned === 'delete',
+        'keep-as-services': unowned === 'keep',
+      })}
+      request={() => remove(name, unowned)}
     >
       {!chosen && (
         <TextField
@@ -181,9 +190,19 @@ function RemovePanel({ chosen, people }: { chosen: string; people?: Person[] }):
           value={typed}
           onChange={setTyped}
           isFirst
-          help="The name of the person or of their token."
+          help="The name of the person or of a token that has no owner."
         />
       )}
+      <SelectField<Unowned>
+        label="Tokens that they created and that have no owner"
+        value={unowned}
+        onChange={setUnowned}
+        choices={[
+          ['', 'Refuse the removal, and list them'],
+          ['delete', 'Delete them'],
+          ['keep', 'Keep them as services'],
+        ]}
+      />
       <Callout
         tone="bad"
         text={[

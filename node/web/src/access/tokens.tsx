@@ -24,6 +24,8 @@ import { grantColumns, useGrantForm } from './grant';
 /** As many nodes as the `holm` command puts in a login. */
 const LOGIN_ENDPOINTS = 5;
 const GAPS_SHOWN = 2;
+/** The choice of an owner that declares a service. No person can have this name. */
+const SERVICE = '/service';
 
 function LastUse({ token: { last_use } }: { token: AccessToken }): VNode {
   if (!last_use) return <>Unknown</>;
@@ -76,7 +78,10 @@ export function Tokens({ fingerprint }: { fingerprint: string }): VNode {
                   </>
                 ),
               },
-              tokens.some(({ person }) => person) && { title: 'Owner', cell: ({ person }) => person },
+              tokens.some(({ person, service }) => person || service) && {
+                title: 'Owner',
+                cell: ({ person, service }) => (service ? <span class="muted">Service</span> : person),
+              },
               ...grantColumns(tokens),
               { title: 'Created by', cell: (token) => token.created_by ?? 'Unknown' },
               { title: 'Last use', cell: (token) => <LastUse token={token} /> },
@@ -123,8 +128,17 @@ function ownTokenWarning({ name, person }: AccessToken): string {
     : ' This is your own token, so you will be signed out.';
 }
 
-function OwnerField({ value, onChange }: { value: string; onChange: (person: string) => void }): VNode {
-  const people = useQuery('people', (signal) => list('/v1/people', { signal })).data ?? [];
+interface OwnerFieldProps {
+  value: string;
+  onChange: (person: string) => void;
+  /** The label of the empty choice, if there is one. */
+  unset?: string;
+}
+
+function OwnerField({ value, onChange, unset }: OwnerFieldProps): VNode {
+  const load = async (signal: AbortSignal) => (may('GET /v1/people') ? list('/v1/people', { signal }) : []);
+  const people = useQuery('people', load).data ?? [];
+  const first: Choice<string>[] = unset ? [['', unset]] : [];
   const choices = people
     .filter(({ removed_at }) => !removed_at)
     // An option cannot contain `bdi`, so these characters isolate the direction.
@@ -136,18 +150,21 @@ function OwnerField({ value, onChange }: { value: string; onChange: (person: str
       label="Owner"
       value={value}
       onChange={onChange}
-      choices={[['', 'No owner'], ...choices]}
-      help="Removing the owner deletes the token. The token gets none of the owner's rights."
+      choices={[...first, [SERVICE, 'None, it is a service'], ...choices]}
+      help="Removing the owner deletes the token, and a service outlasts its creator. The token gets none of the owner's rights."
     />
   );
 }
 
-function OwnerPanel({ token: { id, name, person: present } }: { token: AccessToken }): VNode {
-  const [person, setPerson] = useState(present ?? '');
+function OwnerPanel({ token: { id, name, service, ...token } }: { token: AccessToken }): VNode {
+  const present = service ? SERVICE : (token.person ?? '');
+  const [choice, setChoice] = useState(present);
+  const person = choice === SERVICE ? '' : choice;
 
   async function submit(): Promise<undefined> {
     const saved = await write('patch', '/v1/access-tokens/{token}', { path: { token: id }, body: { person } });
-    notify(saved.person ? `The token ${name} belongs to ${saved.person}.` : `The token ${name} has no owner.`);
+    const unowned = saved.service ? 'is a service' : 'has no owner';
+    notify(`The token ${name} ${saved.person ? `belongs to ${saved.person}` : unowned}.`);
   }
 
   return (
@@ -155,10 +172,10 @@ function OwnerPanel({ token: { id, name, person: present } }: { token: AccessTok
       title={`Owner of the token ${name}`}
       command={person ? holm('access person link', [person, name]) : holm('access person unlink', [name])}
       submitLabel="Save"
-      isBlocked={person === (present ?? '')}
+      isBlocked={choice === present}
       onSubmit={submit}
     >
-      <OwnerField value={person} onChange={setPerson} />
+      <OwnerField value={choice} onChange={setChoice} unset={present ? undefined : 'No owner'} />
     </FormPanel>
   );
 }
@@ -166,14 +183,22 @@ function OwnerPanel({ token: { id, name, person: present } }: { token: AccessTok
 function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onCreated: () => void }): VNode {
   const [name, setName] = useState('');
   const grant = useGrantForm({ cells: grantsFor(currentUser(), 'GET /v1/access-tokens')[0]?.cells });
-  const [owner, setOwner] = useState('');
+  const [choice, setChoice] = useState('');
+  const service = choice === SERVICE;
+  const owner = service ? '' : choice;
   const [days, setDays] = useState('');
   const [created, setCreated] = useState<{ login: string; token: string }>();
 
   async function submit(): Promise<'stay'> {
     const { members } = await read('/v1/cluster');
     const { id, token } = await write('post', '/v1/access-tokens', {
-      body: { name, ...grant.body, person: owner || undefined, ttl_s: days ? Number(days) * 86_400 : undefined },
+      body: {
+        name,
+        ...grant.body,
+        person: owner || undefined,
+        service: service || undefined,
+        ttl_s: days ? Number(days) * 86_400 : undefined,
+      },
     });
     if (!token) {
       // Only the first response has the secret, and this was a repeated one.
@@ -207,7 +232,12 @@ function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onC
   return (
     <FormPanel
       title="Create access token"
-      command={holm('access token create', [name || 'NAME'], { ...grant.options, owner, ttl: days && `${days}d` })}
+      command={holm('access token create', [name || 'NAME'], {
+        ...grant.options,
+        owner,
+        service,
+        ttl: days && `${days}d`,
+      })}
       submitLabel="Create token"
       onSubmit={submit}
     >
@@ -220,7 +250,7 @@ function CreateTokenPanel({ fingerprint, onCreated }: { fingerprint: string; onC
         required
         isFirst
       />
-      {may('GET /v1/people') && <OwnerField value={owner} onChange={setOwner} />}
+      <OwnerField value={choice} onChange={setChoice} unset="The person with this name, or you" />
       {grant.fields}
       <SelectField
         label="Expires"

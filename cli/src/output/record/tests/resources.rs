@@ -154,6 +154,7 @@ fn deletions_are_printed_in_all_formats() {
     insta::assert_snapshot!(all_formats(&[Deleted {
         ended: Vec::new(),
         remaining: Vec::new(),
+        unconfirmed: Vec::new(),
         trash_ms: None,
         id: id(0x17).to_string(),
         name: None,

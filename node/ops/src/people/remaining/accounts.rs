@@ -1,12 +1,13 @@
 //! The accounts at a provider that remain, here and in cells.
 
-use holm_model::access::{Person, is_same_name};
+use holm_model::access::Person;
 use holm_model::cell::Cell;
 use holm_model::limits;
 use holm_model::version::Feature;
 
 use super::{Remainder, Search, is_shown_as};
 use crate::access_tokens::cells;
+use crate::people::address::is_same_address;
 use crate::people::likeness::{Likeness, has_lost_letters_of};
 
 impl Search<'_> {
@@ -100,7 +101,7 @@ impl Search<'_> {
             let bars = |it: &holm_api::person::Person| {
                 let mut names = it.email.iter().chain([&it.name]);
                 is_same_provider && it.subject.as_ref() == Some(&person.subject)
-                    || address.is_some_and(|address| names.any(|name| is_same_name(name, address)))
+                    || address.is_some_and(|address| names.any(|name| is_same_address(name, address)))
             };
             let can_add =
                 cell.summary.as_ref().and_then(|it| it.version) >= Some(Feature::Identities.version());
@@ -117,7 +118,8 @@ impl Search<'_> {
                 "cell {place} has its own single sign-on, which may still admit {}. Disable their account at its provider, {advice}",
                 address.unwrap_or(&person.name)
             );
-            let remainder = Remainder { warning, is_theirs: is_same_provider };
+            let remainder =
+                if is_same_provider { Remainder::theirs(warning) } else { Remainder::possible(warning) };
             return Some(Vec::from_iter((!removed.iter().any(bars)).then_some(remainder)));
         }
         let remainder = |name: String| {
