@@ -20,7 +20,7 @@ pub enum Verb {
     Create(super::vm_copy::CreateImage),
     /// List the distributions' images that you can import by name, such as `debian:13`.
     Catalog(Mirror),
-    /// List the images that the project can use, including those of the project `default`.
+    /// List the images that the project can use, including the shared ones.
     List(List),
     /// Show an image.
     Show(Target),

@@ -19,7 +19,7 @@ fn cluster(nodes: u8) -> Option<Cluster> {
     fs::write(site.path("debian.raw"), vec![7; 1 << 20]).unwrap();
     fs::write(site.path("passphrase"), "the passphrase of the sheet").unwrap();
     fs::create_dir(site.path("nas")).unwrap();
-    site.good("image import @/debian.raw");
+    site.good("image import @/debian.raw --property holm:shared=true");
     site.good(&format!("vm create db {SMALL} --node n{nodes}"));
     site.good("backup repository create nas @/nas --passphrase-file @/passphrase");
     Some(site)

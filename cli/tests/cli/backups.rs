@@ -52,7 +52,7 @@ impl Site {
         fs::write(site.path("debian.raw"), vec![7; 1 << 20]).unwrap();
         fs::write(site.path("passphrase"), PASSPHRASE).unwrap();
         fs::create_dir(site.path("nas")).unwrap();
-        site.good("image import @/debian.raw");
+        site.good("image import @/debian.raw --property holm:shared=true");
         site.create_vm(&format!("db --node n{nodes}"));
         Some(site)
     }

@@ -87,14 +87,13 @@ async fn catalogue_images_are_verified_and_imported_on_first_use() {
         assert_eq!(image["properties"]["holm:from_vm"], "false");
     }
 
-    let is_warned = |source: &str, name: &str| {
-        let output = dev.holm_with(&["image", "import", source, "--name", name, "--mirror", mirror], &[]);
-        assert!(output.status.success(), "{}", stderr(&output));
-        stderr(&output).contains("all projects can use image")
+    let is_shared = |source: &str, name: &str| {
+        json(&dev.good(&["image", "import", source, "--name", name, "--mirror", mirror, "-o", "json"]))["shared"]
+            == true
     };
     fs::write(directory.path().join("server.img"), DISK).unwrap();
-    assert!(is_warned(&format!("{mirror}/server.img"), "server"));
-    assert!(!is_warned("ubuntu:22.04", "base"));
+    assert!(!is_shared(&format!("{mirror}/server.img"), "server"));
+    assert!(is_shared("ubuntu:22.04", "base"));
 
     let server = serve(directory.path().join("debian")).await;
     let debian = format!("debian=http://{}/", server.address);

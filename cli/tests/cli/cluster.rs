@@ -53,6 +53,17 @@ impl Cluster {
         succeeded(line, self.run(line))
     }
 
+    /// Closes the cluster, and sends further commands as root. Returns the variables for a new token with these options.
+    pub fn close_with_token(&mut self, options: &str) -> Vec<(&'static str, String)> {
+        let node = |key: &str| self.dev.nodes()[0][key].as_str().unwrap().to_owned();
+        let (socket, address) =
+            (format!("unix:{}/api.sock", node("run_dir")), format!("https://{}", node("api")));
+        self.variables = vec![("HOLM_ENDPOINTS", socket)];
+        self.good("access close");
+        let login = self.good(&format!("access token create {options}")).trim().to_owned();
+        vec![("HOLM_TOKEN", login), ("HOLM_ENDPOINTS", address)]
+    }
+
     /// The warnings of a command that succeeds.
     pub fn warnings(&self, line: &str) -> String {
         let output = self.run(line);

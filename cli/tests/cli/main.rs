@@ -42,6 +42,7 @@ mod ova;
 mod placement;
 mod planned_moves;
 mod previous_releases;
+mod private_images;
 mod problems;
 mod program;
 mod proxied_streams;

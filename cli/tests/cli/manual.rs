@@ -96,7 +96,8 @@ impl Site {
                 script += "holm access close\n";
             }
             if !mentions("--name debian") {
-                script += &format!("holm image import {IMAGE_FILE} --name debian\n");
+                script +=
+                    &format!("holm image import {IMAGE_FILE} --name debian --property holm:from_vm=false\n");
             }
         }
         for block in blocks {

@@ -89,7 +89,7 @@ fn emptying_names_a_node_that_keeps_the_files() {
     let Some(cluster) = Cluster::down() else { return };
     cluster.good("dev up --nodes 3 --hypervisor simulated");
     std::fs::write(cluster.path("disk"), [1; 4096]).unwrap();
-    cluster.good("image import @/disk --name small");
+    cluster.good("image import @/disk --name small --property holm:shared=true");
     cluster.good("vm create till --image small --memory 64M --disk 1G --node n3");
     cluster.good("vm rebuild till --image small");
     until("the item is stored", || cluster.good("trash list -o json").contains(r#""stored""#));

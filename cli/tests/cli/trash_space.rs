@@ -64,7 +64,7 @@ fn cluster(nodes: u8) -> Option<Cluster> {
     let site = Cluster::down()?;
     site.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
     fs::write(site.path("debian.raw"), [7; 4096]).unwrap();
-    site.good("image import @/debian.raw");
+    site.good("image import @/debian.raw --property holm:shared=true");
     Some(site)
 }
 

@@ -17,7 +17,7 @@ fn site(nodes: u8) -> Option<Cluster> {
     plug(&site, 2, "05e3:0610", "09");
     site.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
     fs::write(site.path("disk"), [1; 4096]).unwrap();
-    site.good("image import @/disk");
+    site.good("image import @/disk --property holm:shared=true");
     until("the nodes have reported", || site.list("usb list").len() == 2 * usize::from(nodes));
     Some(site)
 }

@@ -31,7 +31,7 @@ impl Site {
         let site = Self { dev, dir };
         let image = site.path("debian.raw");
         fs::write(&image, vec![7; 1 << 20]).expect("a file can be written");
-        site.dev.good(&["image", "import", &image]);
+        site.dev.good(&["image", "import", &image, "--property", "holm:shared=true"]);
         let keys = ["--user-data", &site.user_data(), "--restart", "always"];
         let create =
             ["vm", "create", "web", "--image", "debian", "--memory", "64M", "--disk", "1G", "--node", "n1"];

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use holm_model::image::INITRAMFS;
 pub use holm_model::image::ImageKind;
+pub use holm_model::image::SHARED;
 pub use holm_model::names::proposal as nearest_name;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -31,6 +32,9 @@ pub struct Image {
     /// The image's requirements for a node, such as `hw_architecture`, `trait:…` or your own keys.
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
+    /// Whether every project can use the image. To change this, set the property `holm:shared`.
+    #[serde(default)]
+    pub shared: bool,
     /// Nodes that have a verified copy of the image.
     pub holders: Vec<NodeRef>,
     pub created_at: Timestamp,

@@ -17,7 +17,7 @@ pub struct Project {
     /// Number of VMs of the project.
     pub vms: u64,
     pub server_groups: u64,
-    /// Number of images of the project. Every project may use the images of `default`.
+    /// Number of images of the project.
     pub images: u64,
     #[serde(default)]
     pub volumes: u64,

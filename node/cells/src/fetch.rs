@@ -8,7 +8,7 @@ use futures::FutureExt;
 use holm_model::backup::DAY_MS;
 use holm_model::cell::Top;
 use holm_model::command::{CreateImage, FleetChange, ReportImage, UpdateImage};
-use holm_model::image::{FROM_VM, Image};
+use holm_model::image::{FROM_VM, Image, SHARED};
 use holm_model::version::Feature;
 use holm_model::{Actor, Command, ImageId, Proposal, Reply, link};
 use holm_node_base::app::Shared;
@@ -38,6 +38,12 @@ pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageSta
     match state.find_usable_image(&wanted.project, &wanted.name) {
         Some(image) if image.sha256 == wanted.sha256 && is_lost(image) => return transfer(app, wanted),
         Some(image) if image.sha256 == wanted.sha256 => {
+            let shared = wanted.properties.get(SHARED);
+            if image.project == wanted.project && image.properties.get(SHARED) != shared {
+                let properties = [(SHARED.to_owned(), shared.cloned())].into();
+                let update = UpdateImage { id: image.id, name: None, properties, expected: None };
+                propose(app, wanted, Command::UpdateImage(update)).await?;
+            }
             return keep(app, wanted, image.id).await.map(|()| ImageState::Held(image.id));
         }
         Some(_) => return Err(format!("the cell has a different image named `{}`", wanted.name)),
@@ -57,10 +63,10 @@ pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageSta
 pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
     let state = &app.raft.state().state;
     // Two imports of one file can differ in this property, for example if an earlier release made one.
-    let is_compared = |(key, _): &(&String, &String)| *key != FROM_VM;
+    let is_compared = |(key, _): &(&String, &String)| *key != FROM_VM && *key != SHARED;
     let is_it = |image: &&Image| {
         image.sha256 == wanted.sha256
-            && image.is_usable_by(&wanted.project)
+            && image.project == wanted.project
             && (image.id == wanted.id
                 || image
                     .properties

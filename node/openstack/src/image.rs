@@ -6,7 +6,6 @@ mod files;
 mod record;
 
 use holm_api::{Code, PatchImage, QueueImage};
-use holm_model::project::DEFAULT;
 use holm_node_ops::images::{self, changes};
 use holm_node_ops::{Failure, Result};
 use holm_node_server::Route;
@@ -21,7 +20,7 @@ use super::fields::{Fields, unsupported};
 use super::formats::{changed_id, generated_name, not_found, project_id};
 use super::listing;
 
-const SHARING: &str = "in Holm exactly the images of the project default are public";
+const OWNER: &str = "only the project that owns an image can change it";
 
 pub fn routes() -> Vec<Route> {
     let own = vec![
@@ -83,13 +82,7 @@ async fn create(call: &Call) -> Reply {
         Some(id) => call.find_project(&call.read().await?.state, &id)?.name,
         None => call.project.name().to_owned(),
     };
-    let intent = match fields.clone().text("visibility")?.as_deref() {
-        Some("public" | "community") => call.intent_in(DEFAULT).map_err(|failure| failure.hint(SHARING))?,
-        Some(_) if owner == DEFAULT => {
-            return Err(Failure::invalid("visibility", format!("must be public, because {SHARING}")));
-        }
-        _ => call.intent_in(&owner)?,
-    };
+    let intent = call.intent_in(&owner)?;
     let mut patch = Patch::new();
     for (key, value) in fields.rest().into_iter().filter(|(_, value)| !value.is_null()) {
         attributes::set(&mut patch, &key, value)?;
@@ -128,7 +121,7 @@ fn read_operation(operation: Value) -> Result<(String, Value)> {
 
 async fn change(call: &Call, entry: &Entry<'_>, patch: &PatchImage) -> Result<()> {
     let (intent, id) =
-        (call.intent_in(entry.project).map_err(|failure| failure.hint(SHARING))?, entry.id.to_string());
+        (call.intent_in(entry.project).map_err(|failure| failure.hint(OWNER))?, entry.id.to_string());
     if *patch != PatchImage::default() {
         call.retry(|| changes::update(&call.app, &intent, &id, patch, None)).await?;
     }
@@ -144,14 +137,11 @@ async fn update(call: &Call) -> Reply {
     let before = entry.record(state);
     for operation in operations {
         let (key, value) = read_operation(operation)?;
-        let is_public = |value: &Value| value == "public" || value == "community";
         match &*key {
             "name" => patch.name = Some(value.as_str().unwrap_or_default().to_owned()),
             "owner" if value == json!(project_id(state, entry.project)) => {}
             "owner" => return Err(Failure::invalid("owner", "cannot be changed in Holm")),
-            "visibility" if is_public(&value) != (entry.project == DEFAULT) => {
-                return Err(Failure::invalid("visibility", format!("cannot be changed, because {SHARING}")));
-            }
+            "visibility" if value == before["visibility"] => {}
             "disk_format" | "container_format" if entry.file.is_some() && value != before[&key] => {
                 return Err(Failure::invalid(&key, "cannot be changed after the upload"));
             }
@@ -166,7 +156,7 @@ async fn delete(call: &Call) -> Reply {
     let state = &call.read().await?.state;
     let entry = record::find(call, state, call.id())?;
     let (intent, id) =
-        (call.intent_in(entry.project).map_err(|failure| failure.hint(SHARING))?, entry.id.to_string());
+        (call.intent_in(entry.project).map_err(|failure| failure.hint(OWNER))?, entry.id.to_string());
     if let Some(job) = record::job_of(state, entry.id).filter(|job| job.is_running()) {
         return Err(Failure::new(Code::WrongState, format!("image `{}` is still being made", entry.name))
             .hint(format!("wait until it is active, or run `holm operation cancel {}`", job.id)));

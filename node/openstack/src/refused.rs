@@ -24,10 +24,7 @@ const RESOURCES: [(&str, &str); 20] = [
     ("snapshots", SNAPSHOTS),
     ("backups", SNAPSHOTS),
     ("types", "Holm has no volume types. Create the volume without one"),
-    (
-        "members",
-        "Holm does not share an image with single projects. Every project can use the images of the project default",
-    ),
+    ("members", "Holm does not share an image with single projects. An administrator can make it public"),
     (
         "import",
         "Holm imports an image only by upload. Use `openstack image create --file FILE` without --import",

@@ -2,7 +2,6 @@
 
 mod appliance;
 pub mod blank;
-mod blank_content;
 pub mod changes;
 pub mod download;
 pub mod downloads;
@@ -10,14 +9,15 @@ pub mod file_request;
 pub mod import;
 mod inspect;
 pub mod lost;
-pub mod privacy;
 mod release;
+pub mod sharing;
 pub mod uploads;
 
 use std::collections::BTreeMap;
 
 use holm_model::access::AccessRole;
 use holm_model::flavor::Size;
+use holm_model::project::DEFAULT;
 use holm_model::reply::Kind;
 use holm_model::{Command, ImageId, State as Model, command, image};
 use holm_node_base::app::App;
@@ -78,6 +78,9 @@ pub fn find_for_vm<'a>(state: &'a Model, project: &str, field: &str, name: &str)
             return Failure::invalid(field, format!("image `{name}` is queued, and has no file yet"))
                 .own_sentence()
                 .hint(format!("upload its file, for example with `holm image import FILE --name {name}`"));
+        }
+        if let Some(private) = state.find_image(DEFAULT, stored_name).filter(|it| it.project == DEFAULT) {
+            return sharing::refusal(private, project);
         }
         let unknown = Failure::unknown_reference(field, Kind::Image, stored_name);
         match &listed {

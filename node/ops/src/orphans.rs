@@ -151,8 +151,10 @@ fn boot_file(
     given: Option<&str>,
     had_one: bool,
 ) -> Result<Option<String>> {
-    let same =
-        state.images.values().find(|image| image.is_usable_by(project) && Some(&*image.sha256) == sha256);
+    let same = state
+        .images
+        .values()
+        .find(|image| Some(&*image.sha256) == sha256 && state.can_use_image(project, image));
     let image =
         given.map(|name| super::images::find_for_vm(state, project, field, name)).transpose()?.or(same);
     let message = match image {

@@ -111,21 +111,8 @@ pub async fn begin(app: &Shared, intent: &Intent, request: Request) -> Result<Be
     if let Some(done) = intent.answered(&published.state)? {
         return begun(&request, Accepted { done, duplicate: true, published }, Vec::new(), Vec::new());
     }
-    let attempt = async {
-        let notes = Box::pin(prepare(app, intent, &request, &published.state)).await?;
-        Box::pin(propose(app, intent, &request, app.raft.read(READ_TIMEOUT).await?, notes)).await
-    };
-    attempt.await.map_err(|mut failure: Failure| {
-        // An imported image outlasts the failure.
-        let (now, project, record) = (app.raft.state(), intent.project.name(), &request.record);
-        let present = record.images.iter().filter(|saved| images::find(&now.state, project, saved).is_some());
-        for warning in
-            present.filter_map(|saved| images::missing(&published.state, project, record, saved)?.warning)
-        {
-            failure.detail = format!("{}. The imported {warning}", failure.detail);
-        }
-        failure
-    })
+    let notes = Box::pin(prepare(app, intent, &request, &published.state)).await?;
+    Box::pin(propose(app, intent, &request, app.raft.read(READ_TIMEOUT).await?, notes)).await
 }
 
 /// Frees the VM's name and provides its images. Returns the warnings.

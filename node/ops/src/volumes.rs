@@ -34,6 +34,7 @@ pub async fn create(app: &App, intent: &Intent, body: &CreateVolume) -> Result<A
     }
     perform(&app.raft, intent, Basis::of(Kind::Image, image), |state| {
         let image = super::images::find_for_vm(state, intent.project.known(state)?, "image", image)?;
+        super::images::sharing::check_offered(image, intent.project.name())?;
         let size_gib = body.size_gib.or(Some(image.disk_bytes().div_ceil(1 << 30).max(1)));
         Ok(match creation(id, &CreateVolume { size_gib, ..body.clone() })? {
             Command::CreateLocalVolume(volume) => {

@@ -238,6 +238,7 @@ async fn image_of_a_vm_is_sparse_and_reaches_other_nodes() {
 async fn copies_belong_to_the_project_of_their_vm() {
     let daemon = Daemon::first().await;
     import(&daemon, "debian", "deb").await;
+    daemon.patch("/v1/images/debian", json!({"properties": {"holm:shared": "true"}})).await.expect(200);
     daemon.post("/v1/projects", json!({"name": "shop"})).await.expect(201);
     let vm = json!({"name": "till", "image": "debian", "memory_mib": 64}).to_string();
     let vm = daemon.send(Method::POST, "/v1/vms", &[JSON, ("holm-project", "shop")], vm.into()).await;

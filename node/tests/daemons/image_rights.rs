@@ -27,14 +27,12 @@ async fn imported_system_needs_an_operator_of_its_project() {
         import(&daemon, "default", "name=debian-13&file_name=debian-13-genericcloud-amd64.qcow2").await,
         import(&daemon, "default", "name=template&property=holm:from_vm=false").await,
     ];
-    let warned =
-        images.each_ref().map(|image| image["warnings"].to_string().contains("all projects can use"));
-    assert_eq!(warned, [true, false, true, false]);
+    assert_eq!(images.each_ref().map(|image| image["shared"] == true), [false, false, false, true]);
 
     for (name, role, project, expected) in [
         ("anna", "reader", None, [403, 403, 403, 200]),
-        ("ben", "reader", Some("shop"), [403, 403, 403, 200]),
-        ("carl", "operator", Some("shop"), [403, 200, 403, 200]),
+        ("ben", "reader", Some("shop"), [404, 403, 404, 200]),
+        ("carl", "operator", Some("shop"), [404, 200, 404, 200]),
         ("dora", "operator", Some("default"), [200, 404, 200, 200]),
         ("emil", "operator", None, [200, 200, 200, 200]),
     ] {
@@ -53,7 +51,7 @@ async fn imported_system_needs_an_operator_of_its_project() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operator_downloads_the_shared_image_of_their_vm() {
+async fn operator_downloads_the_formerly_shared_image_of_their_vm() {
     let daemon = Daemon::first().await;
     daemon.post("/v1/projects", json!({"name": "shop"})).await.expect(201);
     let image = import(&daemon, "default", "name=base").await;
@@ -64,11 +62,17 @@ async fn operator_downloads_the_shared_image_of_their_vm() {
         logins.push(format!("Bearer {}", token["token"].as_str().unwrap()));
     }
     let vm = json!({"name": "till", "image": "base", "memory_mib": 64, "disk_gib": 1});
-    for (project, status) in [("default", 403), ("shop", 200)] {
+    let share = async |value: &str| {
+        daemon.patch("/v1/images/base", json!({"properties": {"holm:shared": value}})).await.expect(200)
+    };
+    for (project, statuses) in [("default", [404, 404]), ("shop", [200, 403])] {
+        share("true").await;
         let headers = [("holm-project", project), ("content-type", "application/json")];
         daemon.send(Method::POST, "/v1/vms", &headers, vm.to_string().into()).await.expect(202);
-        assert_eq!(download(&daemon, &logins[0], &image["id"]).await, status);
-        assert_eq!(download(&daemon, &logins[1], &image["id"]).await, 403);
+        share("false").await;
+        for (login, status) in logins.iter().zip(statuses) {
+            assert_eq!(download(&daemon, login, &image["id"]).await, status);
+        }
     }
 }
 

@@ -71,7 +71,7 @@ class Site:
         del self.env["HOLM_ENDPOINTS"]
         self.holm("openstack", "enable")
         self.disk.write_bytes(os.urandom(64 * 1024))
-        self.holm("image", "import", str(self.disk), "--name", "shared")
+        self.holm("image", "import", str(self.disk), "--name", "shared", "--property", "holm:shared=true")
         self.holm("flavor", "create", "tiny", "--memory", "64M", "--disk", "1G")
         self.holm("flavor", "create", "small", "--memory", "256M", "--disk", "1G", "--vcpus", "2")
 

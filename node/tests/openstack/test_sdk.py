@@ -291,12 +291,12 @@ def test_whatever_cannot_be_mapped_is_refused_and_changes_nothing(site, admin):
     assert records() == before
 
 
-def test_image_of_a_server_in_the_project_default_must_be_declared_public(site):
+def test_image_of_a_server_in_the_project_default_is_private(site):
     operator = site.user("default", "operator")
     server = operator.server("publisher")
     action = f"/compute/v2.1/servers/{server.id}/action"
-    refused = operator.send("POST", action, {"createImage": {"name": "published"}})
-    assert refused.status_code == 400 and "visibility=public" in refused.text
-    wanted = {"name": "published", "metadata": {"visibility": "public"}}
-    assert operator.send("POST", action, {"createImage": wanted}).status_code == 202
+    public = {"name": "published", "metadata": {"visibility": "public"}}
+    assert operator.send("POST", action, {"createImage": public}).status_code == 403
+    assert operator.send("POST", action, {"createImage": {"name": "published"}}).status_code == 202
     until("the image is stored", lambda: "published" in [it["name"] for it in site.record("image", "list")])
+    assert not site.record("image", "show", "published")["shared"]

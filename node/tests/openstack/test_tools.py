@@ -78,7 +78,7 @@ def test_tempest(site, tmp_path):
             "types": ["admin"],
         }
     )
-    site.holm("image", "import", str(site.disk), "--name", "alternative")
+    site.holm("image", "import", str(site.disk), "--name", "alternative", "--property", "holm:shared=true")
     (tmp_path / "accounts.yaml").write_text(yaml.safe_dump(accounts))
     (tmp_path / "tempest.conf").write_text(f"""
 [DEFAULT]

@@ -130,7 +130,6 @@ test('the node downloads images from the catalogue and from a URL, and verifies 
       await submit(page, 'Download image');
       await expect(page.getByRole('row').filter({ hasText: result })).toContainText(file);
     }
-    await expect(page.getByRole('row').filter({ hasText: 'all projects can use image' })).toContainText('till');
     expect(JSON.stringify(await cluster.items('/v1/image-downloads'))).not.toMatch(/anna|secret/);
     await expectAccessible(page);
     expect((await cluster.items<Image>('/v1/images')).map(({ name }) => name).sort()).toEqual([

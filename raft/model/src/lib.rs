@@ -38,7 +38,9 @@ pub use rules::{fitness, hypervisors, retries};
 pub use rules::{pauses, smbios, usb};
 pub use rules::{power, power_setup};
 pub use state::event::Event;
-pub use state::{State, cells, event, generation, node_summary, nodes, port_index, snapshot, window};
+pub use state::{
+    State, cells, event, generation, image_sharing, node_summary, nodes, port_index, snapshot, window,
+};
 pub use values::id::{
     AggregateId, BootId, ClusterId, DiskId, Epoch, FlavorId, GroupId, ImageId, Incarnation, JoinTokenId,
     NetworkId, NodeId, OperationId, ProjectId, RepositoryId, Revision, SecurityGroupId, SnapshotId,

@@ -18,6 +18,7 @@ mod freeze;
 pub mod generation;
 mod group_hosts;
 pub(crate) mod host_names;
+pub mod image_sharing;
 mod incomplete;
 mod lookup;
 mod migrations;

@@ -27,6 +27,7 @@ impl Record for Image {
             field("Name", &self.name),
             field("Id", self.id),
             project(&self.project),
+            field("Shared", if self.shared { "with all projects" } else { "no" }),
             field("Kind", self.kind_name()),
             field("Size", format!("{} ({} bytes)", text::bytes(self.size_bytes), self.size_bytes)),
             field("Disk", disk(self)),

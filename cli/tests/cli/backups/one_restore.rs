@@ -119,10 +119,9 @@ fn restore_stays_in_the_project_of_its_backup() {
 
     site.bad("backup restore beta/till --project default --node n9", &["n9"]);
     assert_eq!(site.good("image list -o name"), "debian\n", "a refused restore imports no image");
-    let messages = site.messages_of("backup restore beta/till --project default --off");
-    assert!(messages.contains("every project can read it"), "{messages}");
-    let messages = site.messages_of("backup restore beta/till --project default --off --name again");
-    assert!(messages.contains("whose images every project can read"), "{messages}");
+    site.good("backup restore beta/till --project default --off");
+    assert!(!site.good("image list --project beta -o name").contains("private"));
+    site.good("backup restore beta/till --project default --off --name again");
 
     let record = format!("{folder}/vm.json");
     fs::write(&record, fs::read_to_string(&record).unwrap().replace("\"beta\"", "\"gone\"")).unwrap();

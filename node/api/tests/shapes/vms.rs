@@ -160,6 +160,7 @@ fn shapes_of_flavor_and_image_are_stable() {
         sha256: "0".repeat(64),
         disk: Some(ImageDisk { format: "vmdk".to_owned(), packed: Some("ova".to_owned()), size_bytes: 1024 }),
         properties: BTreeMap::from([("hw_architecture".to_owned(), "x86_64".to_owned())]),
+        shared: false,
         holders: vec![NodeRef { id: 1, name: "n1".to_owned() }],
         created_at: at(0),
         revision: 3,

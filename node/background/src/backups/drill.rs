@@ -177,7 +177,7 @@ async fn image_ids(
         let found = state
             .images
             .values()
-            .filter(|image| image.sha256 == saved.sha256 && image.is_usable_by(project))
+            .filter(|image| image.sha256 == saved.sha256 && state.can_use_image(project, image))
             .filter(|image| image.id == own || !is_of_drill(image))
             .max_by_key(|image| (!image.holders.is_empty(), image.project == record.project));
         if found.is_none_or(|image| image.holders.is_empty()) && record.boot_images().contains(&saved) {

@@ -15,7 +15,6 @@ use holm_model::{Kind, Outcome};
 use holm_node_ops::backups::store::on_thread;
 use holm_node_ops::images::downloads::Order;
 use holm_node_ops::images::import::{self, NewImage, Prepared};
-use holm_node_ops::images::privacy;
 use holm_node_ops::{ByteStream, Failure};
 use holm_raft::ProgressTracker;
 use holm_store::download::{self, Checksums, Download, Expected, Resumed, checksum_file};
@@ -76,7 +75,6 @@ pub async fn run(worker: &Worker, order: &Order, end: &mut DownloadEnd) -> Resul
     };
     let image =
         accepted.published.state.images.get(id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
-    end.warnings.extend(privacy::warning(image));
     Ok(image.clone())
 }
 

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering;
 use axum::body::Body;
 use futures::TryStreamExt;
 use holm_api::{BackupImage, Code, CreateImageQuery, Image, List, Upload, header as holm, list};
+use holm_model::image::{FROM_VM, SHARED};
 use holm_model::secret::Digest;
 use holm_model::{State, codes, limits};
 use hyper::header::RANGE;
@@ -73,14 +74,19 @@ impl CellClient {
         project: &str,
         image: &BackupImage,
     ) -> Result<Option<Uuid>, RequestError> {
-        let mut usable = state.images.values().filter(|known| known.is_usable_by(project));
+        let mut usable = state.images.values().filter(|known| known.is_offered_to(project));
         let Some(known) = usable.find(|known| known.sha256 == image.sha256) else { return Ok(None) };
+        // The top decides whether its image is shared.
+        let own = image.properties.clone().into_iter().filter(|(key, _)| !is_about_sharing(key));
+        let properties = own
+            .chain(known.properties.clone().into_iter().filter(|(key, _)| is_about_sharing(key)))
+            .collect();
         let wanted = WantedImage {
             name: image.name.clone(),
             kind: image.kind,
             size_bytes: image.size_bytes,
             sha256: image.sha256.clone(),
-            properties: image.properties.clone(),
+            properties,
             ..WantedImage::of(known)
         };
         loop {
@@ -128,7 +134,7 @@ impl CellClient {
             allow_damaged: false,
         };
         let mut path = format!("/v1/images?{}", query(&import));
-        for (key, value) in &image.properties {
+        for (key, value) in image.properties.iter().filter(|(key, _)| *key != SHARED) {
             path += &format!("&{}", query([("property", format!("{key}={value}"))]));
         }
         let headers = [
@@ -187,9 +193,16 @@ impl CellClient {
 fn find_same(present: &[Image], image: &BackupImage) -> Option<Uuid> {
     let same = present.iter().filter(|other| {
         other.sha256 == image.sha256
-            && image.properties.iter().all(|(key, value)| other.properties.get(key) == Some(value))
+            && image
+                .properties
+                .iter()
+                .all(|(key, value)| is_about_sharing(key) || other.properties.get(key) == Some(value))
     });
     same.min_by_key(|other| other.name != image.name).map(|other| other.id)
+}
+
+fn is_about_sharing(key: &str) -> bool {
+    [SHARED, FROM_VM].contains(&key)
 }
 
 /// The name for an image in a cell that has a different image under its own name.

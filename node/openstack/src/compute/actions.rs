@@ -164,7 +164,9 @@ async fn create_image(call: &Call, vm: &Vm, mut options: Fields) -> Reply {
     let body = CreateVmImage { name: options.need_text("name")?, snapshot: None };
     let mut properties: BTreeMap<_, _> = metadata::read(&mut options, "metadata")?.unwrap_or_default();
     options.finish()?;
-    check_visibility(vm, properties.remove("visibility").as_deref())?;
+    let is_public = properties.remove("visibility").is_some_and(|it| it == "public");
+    // Otherwise the copy of a kernel in `default` would be public.
+    properties.insert(holm_model::image::SHARED.to_owned(), is_public.to_string());
     let (app, intent, id) = (&call.app, &call.intent(), &vm.id.to_string());
     let image = if vm.spec.size.disk_gib == 0 {
         changed_id(&call.retry(|| copy::copy_kernel(app, intent, vm, &body.name, &properties)).await?)?
@@ -176,20 +178,6 @@ async fn create_image(call: &Call, vm: &Vm, mut options: Fields) -> Reply {
         return reply(StatusCode::ACCEPTED, &json!({"image_id": image}));
     }
     Ok(with_header(accepted()?, "location", &call.url(Service::Image, format_args!("/images/{image}"))))
-}
-
-/// Nova makes a private image, but every project can use the images of `default`. The caller must therefore ask for a public one.
-fn check_visibility(vm: &Vm, wanted: Option<&str>) -> Result<()> {
-    match (vm.project == holm_model::project::DEFAULT, wanted == Some("public")) {
-        (true, false) => Err(unsupported(
-            "the image would be public, because the server is in the project default, whose images every project can use. To accept \
-             that, add `--property visibility=public`. For private images, keep servers in another project",
-        )),
-        (false, true) => Err(unsupported(
-            "only the images of the project default are public in Holm. Omit the property `visibility`",
-        )),
-        _ => Ok(()),
-    }
 }
 
 fn image_of_job(accepted: &Accepted) -> Option<String> {

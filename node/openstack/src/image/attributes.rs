@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use holm_api::Code;
-use holm_model::image::{FROM_VM, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED};
+use holm_model::image::{FROM_VM, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, SHARED};
 use holm_model::openstack::KEY_PREFIX;
 use holm_node_ops::{Failure, Result};
 use serde_json::Value;
@@ -40,7 +40,7 @@ pub type Patch = BTreeMap<String, Option<String>>;
 
 /// Whether a property holds an attribute, and is hidden from the image's own properties.
 pub fn is_reserved(key: &str) -> bool {
-    key.starts_with(KEY_PREFIX) || [MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, FROM_VM].contains(&key)
+    key.starts_with(KEY_PREFIX) || [MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, FROM_VM, SHARED].contains(&key)
 }
 
 /// Adds an attribute or a property to a patch. Null and default values remove it.
@@ -66,12 +66,13 @@ pub fn set(patch: &mut Patch, key: &str, value: Value) -> Result<()> {
     let (property, text) = match key {
         "disk_format" => (DISK_FORMAT, one_of(&DISK_FORMATS)?),
         "container_format" => (CONTAINER_FORMAT, one_of(&CONTAINER_FORMATS)?),
-        // The project decides who sees an image. `shared` without members is `private`, and `community` is `public`.
-        "visibility" => (
-            VISIBILITY,
-            one_of(&["private", "shared", "public", "community"])?
-                .filter(|it| it == "shared" || it == "community"),
-        ),
+        // `shared` without members is `private`, and `community` is `public`.
+        "visibility" => {
+            let visibility = one_of(&["private", "shared", "public", "community"])?;
+            let is_shared = visibility.as_deref().map(|it| matches!(it, "public" | "community"));
+            patch.insert(SHARED.to_owned(), is_shared.map(|it| it.to_string()));
+            (VISIBILITY, visibility.filter(|it| it == "shared" || it == "community"))
+        }
         "min_ram" => (MIN_MEMORY_MIB, number()?),
         "min_disk" => (MIN_DISK_GIB, number()?),
         "protected" => (PROTECTED, flag()?),

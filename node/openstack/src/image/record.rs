@@ -2,9 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use holm_model::image::{Image, ImageKind, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED};
+use holm_model::image::{Image, ImageKind, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, SHARED};
 use holm_model::operation::{Job, Operation, OperationState};
-use holm_model::project::DEFAULT;
 use holm_model::{ImageId, Kind, State, Timestamp};
 use holm_node_ops::images::minimum;
 use holm_node_ops::{Failure, Result};
@@ -53,7 +52,7 @@ pub fn all(state: &State) -> impl Iterator<Item = Entry<'_>> {
 pub fn listed<'a>(call: &Call, state: &'a State) -> Result<Vec<Entry<'a>>> {
     let is_listed = call.listed_projects()?;
     let mut entries: Vec<_> =
-        all(state).filter(|it| it.project == DEFAULT || is_listed(it.project)).collect();
+        all(state).filter(|it| it.is_usable_in(call, state) || is_listed(it.project)).collect();
     entries.sort_by_key(|entry| std::cmp::Reverse((entry.created_at, entry.id)));
     Ok(entries)
 }
@@ -77,7 +76,7 @@ pub fn find<'a>(call: &Call, state: &'a State, id: &str) -> Result<Entry<'a>> {
     let wanted = id.parse::<ImageId>().ok();
     let found = all(state).find(|entry| Some(entry.id) == wanted);
     let visible = found.filter(|it| {
-        it.project == DEFAULT || call.project.visible(Some(it.project), |project| project).is_some()
+        it.is_usable_in(call, state) || call.project.visible(Some(it.project), |project| project).is_some()
     });
     visible.ok_or_else(|| {
         // Nova also deletes the image of a failed snapshot. The `openstack` command would wait forever on the status `killed`.
@@ -117,10 +116,18 @@ impl Entry<'_> {
         self.property(DISK_FORMAT).or(detected)
     }
 
+    fn is_usable_in(&self, call: &Call, state: &State) -> bool {
+        self.file.is_some_and(|image| state.can_use_image(call.project.name(), image))
+    }
+
     pub fn record(&self, state: &State) -> Value {
         let (id, file) = (self.id, self.file);
-        let visibility =
-            self.property(VISIBILITY).unwrap_or(if self.project == DEFAULT { "public" } else { "private" });
+        let is_shared = file.map_or(self.property(SHARED) == Some("true"), Image::is_shared);
+        let visibility = match (is_shared, self.property(VISIBILITY)) {
+            (true, Some(chosen @ "community")) | (false, Some(chosen @ "shared")) => chosen,
+            (true, _) => "public",
+            (false, _) => "private",
+        };
         let mut record = json!({"id": id, "name": self.name, "status": self.status, "visibility": visibility,
             "owner": project_id(state, self.project), "tags": self.tags(),
             "protected": self.property(PROTECTED) == Some("true"), "os_hidden": self.property(HIDDEN) == Some("true"),

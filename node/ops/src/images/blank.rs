@@ -4,11 +4,10 @@
 use bytes::Bytes;
 use futures::{StreamExt, stream};
 use holm_api::CreateImageQuery;
-use holm_model::image::{BOOT_HELPER, ImageKind};
+use holm_model::image::{BLANK_BYTES, BLANK_SHA256, BOOT_HELPER, ImageKind};
 use holm_model::{ImageId, guests};
 use holm_node_base::app::Shared;
 
-use super::blank_content::{SIZE_BYTES, sha256};
 use super::import::{self, NewImage, Prepared};
 use crate::{Failure, Intent, READ_TIMEOUT, Result};
 
@@ -16,8 +15,8 @@ const NAME: &str = "blank-disk";
 
 /// Finds the image for the project of the request, and imports it if it is missing.
 pub async fn ensure(app: &Shared, intent: &Intent) -> Result<ImageId> {
-    let content = Bytes::from(vec![0; SIZE_BYTES]);
-    let sha256 = sha256();
+    let content = Bytes::from(vec![0; BLANK_BYTES]);
+    let sha256 = BLANK_SHA256.to_owned();
     if let Some(id) = find(app, intent, &sha256).await? {
         return Ok(id);
     }

@@ -3,14 +3,14 @@
 use holm_api::{PatchImage, QueueImage};
 use holm_model::access::AccessRole;
 use holm_model::image::{
-    BOOT_HELPER, FROM_VM, GUEST_AGENT, INITRAMFS, ISO, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED,
+    BOOT_HELPER, FROM_VM, GUEST_AGENT, INITRAMFS, ISO, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, SHARED,
 };
 use holm_model::reply::Kind;
 use holm_model::{Command, ImageId, State, command, limits};
 use holm_node_base::app::App;
 use uuid::Uuid;
 
-use super::{find, find_queued};
+use super::{find, find_queued, sharing};
 use crate::{
     Accepted, Basis, Failure, Intent, Project, Result, checked_name, perform, perform_until_current,
 };
@@ -21,6 +21,7 @@ pub async fn queue(app: &App, intent: &Intent, body: &QueueImage) -> Result<Acce
     checked_name(&body.name)?;
     limits::properties("properties", &body.properties)?;
     body.properties.keys().try_for_each(|key| check_has_effect(key))?;
+    sharing::check_request(&intent.caller, body.properties.get(SHARED))?;
     let QueueImage { name, properties } = body.clone();
     let queue = command::QueueImage { id: ImageId(Uuid::now_v7()), name, properties };
     perform(&app.raft, intent, Basis::Local, |_| Ok(Command::QueueImage(queue.clone()))).await
@@ -28,7 +29,8 @@ pub async fn queue(app: &App, intent: &Intent, body: &QueueImage) -> Result<Acce
 
 /// Refuses a property that looks like one which Holm interprets, but is not.
 fn check_has_effect(key: &str) -> Result<()> {
-    let known = [MIN_MEMORY_MIB, MIN_DISK_GIB, PROTECTED, FROM_VM, BOOT_HELPER, GUEST_AGENT, ISO, INITRAMFS];
+    let known =
+        [MIN_MEMORY_MIB, MIN_DISK_GIB, PROTECTED, FROM_VM, SHARED, BOOT_HELPER, GUEST_AGENT, ISO, INITRAMFS];
     if ["min_ram", "min_disk", "protected"].contains(&key)
         || key.starts_with("holm:") && !known.contains(&key)
     {
@@ -86,6 +88,7 @@ pub async fn update(
         .iter()
         .filter(|(_, value)| value.is_some())
         .try_for_each(|(key, _)| check_has_effect(key))?;
+    sharing::check_request(&intent.caller, body.properties.get(SHARED).and_then(Option::as_ref))?;
     perform(&app.raft, intent, Basis::of(Kind::Image, name), |state| {
         let id = find_in(state, &intent.project, name, stage)?;
         let PatchImage { name, properties } = body.clone();

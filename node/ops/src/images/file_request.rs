@@ -7,7 +7,6 @@ use holm_model::{ClusterId, ImageId, Kind, State};
 use holm_node_base::audit::notes;
 
 use super::download::check_user;
-use super::privacy::is_private;
 use crate::rollouts::orders;
 use crate::{Caller, Failure, Result};
 
@@ -19,7 +18,7 @@ pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> 
     if let Some(cell) = caller.cell() {
         // A stolen cell can forge the reports of its VMs, but it knows only the ids that the top has sent.
         let knows_id = reference.parse::<ImageId>().is_ok_and(|id| id == image.id);
-        if !is_private(image) || knows_id && is_meant_for(state, image, cell) {
+        if !image.is_private() || knows_id && is_meant_for(state, image, cell) {
             return Ok(());
         }
         let detail = format!("the top has not given image `{}` to this cell", image.name);
@@ -34,12 +33,13 @@ pub fn admit(state: &State, caller: &Caller, image: &Image, reference: &str) -> 
 fn is_meant_for(state: &State, image: &Image, cell: ClusterId) -> bool {
     let id = image.id.to_string();
     let uses_it = |vm: &CellVm| {
-        image.is_usable_by(vm.project())
+        state.can_use_image(vm.project(), image)
             && (*vm.image == image.name || vm.request.as_ref().is_some_and(|it| it.body.contains(&id)))
     };
     // The former cell may know the image under another name.
-    let may_bring_it =
-        |vm: &CellVm| image.is_usable_by(vm.project()) && vm.move_under_way().is_some_and(|it| it.to == cell);
+    let may_bring_it = |vm: &CellVm| {
+        state.can_use_image(vm.project(), image) && vm.move_under_way().is_some_and(|it| it.to == cell)
+    };
     state.fleet.pushes.contains(&(image.id, cell))
         || state.cells.pending_in(Some(cell)).chain(state.cells.vms_in(cell)).any(uses_it)
         || state.cells.pending().any(may_bring_it)

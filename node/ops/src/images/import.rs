@@ -60,6 +60,7 @@ pub async fn prepare(app: &App, intent: Intent, image: NewImage) -> Result<Prepa
     let NewImage { query, properties, sha256, queued, is_declared_raw } = image;
     checked_name(&query.name)?;
     limits::properties("property", &properties)?;
+    super::sharing::check_request(&intent.caller, properties.get(image::SHARED))?;
     // A repeated request waits here until the first one is done, and then gets its result.
     let turn = match query.upload {
         Some(upload) => app.images.resume(&upload.to_string()).await,

@@ -7,7 +7,8 @@ use holm_api::restore::import_command;
 use holm_api::restores::MissingImage;
 use holm_api::{BackupImage, Code, CreateImageQuery, VmBackup};
 use holm_model::backup::{Backup, Drill};
-use holm_model::image::{Image, ImageKind};
+use holm_model::image::{Image, ImageKind, SHARED};
+use holm_model::image_sharing::is_private;
 use holm_model::project::DEFAULT;
 use holm_model::reply::Outcome;
 use holm_model::{ImageId, State, VmId};
@@ -46,7 +47,7 @@ pub fn find<'a>(state: &'a State, project: &str, saved: &BackupImage) -> Option<
     let same = state
         .images
         .values()
-        .filter(|it| it.sha256 == saved.sha256 && it.is_usable_by(project) && !is_of_drill(it));
+        .filter(|it| it.sha256 == saved.sha256 && state.can_use_image(project, it) && !is_of_drill(it));
     same.max_by_key(|it| (state.holds_image(it), it.project == project, it.name == saved.name))
 }
 
@@ -61,10 +62,11 @@ pub fn missing(state: &State, project: &str, record: &VmBackup, saved: &BackupIm
         }
         _ => saved.name.clone(),
     };
-    let warning = (project == DEFAULT && record.project != DEFAULT && found.is_none()).then(|| {
+    let becomes_shared = project == DEFAULT && !is_private(saved.kind, &saved.properties, &saved.sha256);
+    let warning = (becomes_shared && record.project != DEFAULT && found.is_none()).then(|| {
         format!(
-            "image {name} comes from a backup of project {}. In project {DEFAULT}, every project can read it. To keep it \
-             private, delete the VM and the image, and restore the VM in another project",
+            "image {name} comes from a backup of project {}, and is shared in project {DEFAULT}. To keep it private, run \
+             `holm image set {name} --property {SHARED}=false`",
             record.project
         )
     });
@@ -160,7 +162,8 @@ async fn import_saved(
     backup: &Backup,
     saved: BackupImage,
 ) -> Result<Imported> {
-    let BackupImage { name, kind, sha256, properties, .. } = saved;
+    let BackupImage { name, kind, sha256, mut properties, .. } = saved;
+    properties.remove(SHARED);
     let connection = Connection::of(app, &app.raft.state().state, backup.repository, false)?;
     let _cancel = connection.cancel_on_drop();
     let (id, path) = (Id(backup.id.0), layout::image(&sha256));

@@ -2,7 +2,6 @@
 
 use holm_api::VmBackup;
 use holm_model::image::{Image, ImageKind};
-use holm_model::project::DEFAULT;
 use holm_model::trash::{Cause, Stage};
 use holm_model::volume::{FileProblem, Volume};
 use holm_model::{ImageId, Message, State, VmId, holds};
@@ -26,11 +25,8 @@ pub fn stored(notes: &[String]) -> Vec<Message> {
 
 /// The warnings about the choice of this backup for a VM in `project`.
 pub fn of_backup(state: &State, record: &VmBackup, project: &str) -> Vec<String> {
-    // An earlier attempt may have imported the image without delivering its warning.
-    let shared = if project == DEFAULT { ", whose images every project can read" } else { "" };
-    let moved = (record.project != project).then(|| {
-        format!("the VM was in project {}, and is restored in project {project}{shared}", record.project)
-    });
+    let moved = (record.project != project)
+        .then(|| format!("the VM was in project {}, and is restored in project {project}", record.project));
     let left_out = record.left_out.iter().map(|item| format!("the backup does not contain {item}"));
     moved.into_iter().chain(newer_in_trash(state, record, project)).chain(left_out).collect()
 }

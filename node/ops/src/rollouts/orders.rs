@@ -193,7 +193,7 @@ impl<'a> Orders<'a> {
                 let detail =
                     format!("the top no longer has the image `{}` that the rollout began with", wanted.name);
                 return Err(Failure::new(Code::WrongState, detail)
-                    .hint("import the same file again, or start a new rollout"));
+                    .hint("import the same file again, share it if it belongs to another project, or start a new rollout"));
             }
             let Some(image) = image.filter(|_| self.stored.may_send(&wanted.name)) else { continue };
             admit_transfer(state, project, image, &wanted.name)?;

@@ -26,7 +26,10 @@ pub fn records(state: &State, project: &Project, site: &str) -> BTreeMap<String,
         }
     };
     let shared = |owner: &str| (owner != name).then(|| format!("it belongs to project `{owner}`"));
-    for it in state.images.values().filter(|it| it.is_usable_by(name)) {
+    let is_meant = |it: &&holm_model::image::Image| {
+        it.project == name || state.find_usable_image(name, &it.name).is_some_and(|found| found.id == it.id)
+    };
+    for it in state.images.values().filter(is_meant) {
         let image = SiteImage {
             name: it.name.clone(),
             source: None,

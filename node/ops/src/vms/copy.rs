@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use holm_api::settings::{Setting, Settings};
 use holm_api::{CloneVm, Code, CreateVmImage};
 use holm_model::access::AccessRole;
+use holm_model::image::{FROM_VM, SHARED};
 use holm_model::operation::{CloneDisks, Job, Operation};
-use holm_model::project::DEFAULT;
 use holm_model::reply::{Kind, Outcome};
 use holm_model::vm::Vm;
 use holm_model::{Command, ImageId, SnapshotId, State, VmId, VolumeId, command, names};
@@ -75,6 +75,7 @@ pub async fn create_image_with(
 ) -> Result<Admitted> {
     intent.require(AccessRole::Operator)?;
     checked_name(&body.name)?;
+    images::sharing::check_request(&intent.caller, properties.get(SHARED))?;
     let id = ImageId(Uuid::now_v7());
     let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
         let vm = intent.project.find_vm(state, name)?;
@@ -88,7 +89,7 @@ pub async fn create_image_with(
             properties: properties
                 .clone()
                 .into_iter()
-                .chain([(holm_model::image::FROM_VM.to_owned(), "true".to_owned())])
+                .chain([(FROM_VM.to_owned(), "true".to_owned())])
                 .collect(),
             expected,
         }))
@@ -108,6 +109,7 @@ pub async fn copy_kernel(
 ) -> Result<Accepted> {
     intent.require(AccessRole::Operator)?;
     checked_name(name)?;
+    images::sharing::check_request(&intent.caller, properties.get(SHARED))?;
     let mut intent = intent.clone();
     intent.project = intent.project.of_record(&vm.project);
     let id = ImageId(Uuid::now_v7());
@@ -120,6 +122,8 @@ pub async fn copy_kernel(
                 format!("no node that is up has the file of image `{}`", source.name),
             )
         })?;
+        let mut copied = source.properties_of_copy(properties);
+        copied.retain(|key, _| key != SHARED || properties.contains_key(SHARED));
         Ok(Command::CreateImage(command::CreateImage {
             id,
             name: name.to_owned(),
@@ -127,7 +131,7 @@ pub async fn copy_kernel(
             size_bytes: source.size_bytes,
             sha256: source.sha256.clone(),
             holder,
-            properties: source.properties_of_copy(properties),
+            properties: copied,
             disk: source.disk.clone(),
         }))
     })
@@ -201,12 +205,9 @@ fn differences(state: &State, project: &Project, job: &CloneDisks, source: &Vm, 
 }
 
 fn image_warnings(state: &State, vm: &Vm) -> Vec<String> {
-    let readers = match vm.project.as_str() {
-        DEFAULT => "Every project can use it, because it is in the project default".to_owned(),
-        project => format!("Everyone with access to project {project} can use it"),
-    };
     let mut warnings = vec![format!(
-        "the image contains the guest's secrets, such as SSH host keys and passwords. {readers}"
+        "the image contains the guest's secrets, such as SSH host keys and passwords. Everyone with access to project {} can use it",
+        vm.project
     )];
     let volumes = crate::volumes::volume_names(state, &vm.spec.volumes);
     if !volumes.is_empty() {

@@ -59,6 +59,7 @@ pub fn template(
         let image = images::find_for_vm(state, known, field, name)?;
         // A restore finds its images by their digests, whatever their properties are now.
         if body.restore.is_none() {
+            images::sharing::check_offered(image, known)?;
             images::check_use(field, image)?;
         }
         Ok::<_, Failure>(image)

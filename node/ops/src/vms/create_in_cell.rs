@@ -113,8 +113,13 @@ pub fn to_command(
     let to_one = matches!(destination, Destination::Cell(_));
     let find = |field: &str, name: &str| match images::find_for_vm(state, known, field, name) {
         // The cell may have it.
-        Err(_) if to_one => Ok(None),
-        found => found.and_then(|image| images::check_use(field, image).map(|()| Some(image))),
+        Err(failure) if to_one && failure.code != holm_api::Code::Forbidden => Ok(None),
+        found => found.and_then(|image| {
+            if body.restore.is_none() {
+                images::sharing::check_offered(image, known)?;
+            }
+            images::check_use(field, image).map(|()| Some(image))
+        }),
     };
     let image = find("image", &body.image)?;
     let kernel = body.kernel.as_deref().map(|name| find("kernel", name)).transpose()?.flatten();

@@ -69,6 +69,9 @@ fn find_image<'a>(state: &'a State, vm: &Vm, body: &ImageChoice, verb: &str) -> 
             top.cell, vm.name
         ))
     })?;
+    if image.id != vm.spec.image {
+        images::sharing::check_offered(image, &vm.project)?;
+    }
     images::lost::refuse(image)?;
     images::check_use("image", image)?;
     node_fit::check_image(state, vm, image)?;

@@ -18,6 +18,7 @@ pub fn image(state: &State, image: &model::image::Image) -> api::Image {
             size_bytes: disk.size_bytes,
         }),
         properties: image.properties.clone(),
+        shared: image.is_shared(),
         holders: image.holders.iter().map(|id| node_ref(state, *id)).collect(),
         created_at: timestamp(image.created_at),
         revision: image.revision.0,

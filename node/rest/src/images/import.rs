@@ -10,7 +10,6 @@ use holm_macros::documented;
 use holm_model::reply::{Kind, Outcome};
 use holm_node_base::app::{App, Shared};
 use holm_node_ops::images::import::{self, NewImage, Prepared};
-use holm_node_ops::images::privacy;
 use holm_node_ops::{Failure, Intent, Result};
 use holm_node_server::extract::{byte_stream, drain};
 use holm_node_server::{Answer, Repeated, Route, WriteHeaders, route};
@@ -55,13 +54,11 @@ async fn create(
     let state = &accepted.published.state;
     let image = state.images.get(&id).ok_or_else(|| Failure::gone(Kind::Image, &accepted))?;
     holm_node_base::audit::notes::name(Kind::Image, &image.name);
-    let shared = privacy::warning(image);
     let image = convert::image(state, image);
     let next_steps = holm_api::image::next_steps(&image);
     if accepted.duplicate && warnings.is_empty() && !next_steps.is_empty() {
         warnings.push(WARNINGS_LOST.to_owned());
     }
-    warnings.extend(shared);
     let image = Image { warnings, next_steps, ..image };
     let (location, revision) = (format!("/v1/images/{}", image.id), image.revision);
     Ok(Answer::accepted(StatusCode::CREATED, &accepted, image).location(location).etag(revision))

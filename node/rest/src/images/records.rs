@@ -32,7 +32,7 @@ pub fn routes() -> Vec<Route> {
     ]
 }
 
-/// List the images of the project and of `default`, oldest first.
+/// List the images that the project can use, oldest first.
 #[documented(get, path = "/v1/images", tag = "images", params(ProjectListQuery, ProjectHeader),
     responses((status = 200, body = List<Image>)))]
 async fn list(request: ListRequest<Image>) -> Result<Answer<List<Image>>> {
@@ -75,7 +75,7 @@ async fn delete(request: DeleteRequest) -> Result<Answer<Deleted>> {
 /// Download an image's file.
 ///
 /// The file comes from this node or from another node that holds it. `Range` is supported. A disk requires the role operator
-/// in the image's project or in one with a VM from it, unless it is an ISO,
+/// in a project that can use the image, unless it is an ISO,
 /// comes from the catalogue or has the property `holm:from_vm=false`.
 #[documented(get, path = "/v1/images/{image}/data", tag = "images",
     params(("image" = String, Path, description = "Name or id"), ReadQuery, ProjectHeader,
@@ -129,7 +129,7 @@ impl Listed for Image {
     ) -> Result<impl Items<'a, Self>> {
         let project = view.project.known(view.state)?;
         let wanted = move |image: &image::Image| {
-            (query.all_projects || image.is_usable_by(project))
+            (query.all_projects || view.state.can_use_image(project, image))
                 && !ops::images::download::is_withheld(view.state, view.project, image)
         };
         let images = view.state.images.range(keys).filter(move |(_, image)| wanted(image));

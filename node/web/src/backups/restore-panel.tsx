@@ -144,15 +144,6 @@ export function RestoreBackupPanel({ backup, name: ownName, vm }: { backup: Back
           </p>
         </>
       )}
-      {project === 'default' && backup.project && backup.project !== project && (
-        <Callout
-          tone="warn"
-          text={[
-            `The backup is from project ${backup.project}.`,
-            'If project default lacks its image, Holm imports it there, and every project can read it.',
-          ]}
-        />
-      )}
       <CheckField
         label="Leave the VM off"
         {...bind('off')}

@@ -16,7 +16,6 @@ import { ProjectField } from '../widgets/project-field';
 import { Prose } from '../widgets/prose';
 import { projectColumn, RowAction, Table } from '../widgets/table';
 import { addressArgument, addressError, catalogLabel, checksumError, fileNameOf } from './download';
-import { SharedWarning } from './shared-warning';
 import { TransferProgress } from './transfer-progress';
 import { suggestedName } from './upload';
 
@@ -178,7 +177,6 @@ export function DownloadPanel(): VNode {
       {values.source === 'url' && <AddressFields {...values} onChange={edit} />}
       <TextField label="Name" required value={name} error={nameError(name)} onChange={(text) => edit({ name: text })} />
       <ProjectField {...bind('project')} />
-      {values.source === 'url' && <SharedWarning project={values.project} />}
     </FormPanel>
   );
 }

@@ -11,7 +11,8 @@ import { PairsField } from '../widgets/pairs-field';
 import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 
-const EXAMPLES = 'For example, `holm:min_memory_mib` refuses VMs with less memory.';
+const EXAMPLES =
+  'For example, `holm:min_memory_mib` refuses VMs with less memory. With `holm:shared=true`, an administrator lets all projects use the image and read its data.';
 
 interface EditImagePanelProps {
   image: Image | QueuedImage;

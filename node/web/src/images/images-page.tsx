@@ -59,6 +59,7 @@ export function ImagesPage(): VNode {
                 { title: 'Name', cell: (image) => <span class="name">{image.name}</span> },
                 projectColumn(images),
                 { title: 'Kind', cell: kindLabel },
+                { title: 'Shared', cell: (image) => (image.shared ? 'With all projects' : 'No') },
                 { title: 'File size', cell: (image) => bytes(image.size_bytes) },
                 {
                   title: 'Stored on',

@@ -9,7 +9,6 @@ import { FormPanel } from '../widgets/panel';
 import { ProjectField } from '../widgets/project-field';
 import { useAbortOnClose, useLeaveWarning } from '../widgets/unfinished-work';
 import { checksumError } from './download';
-import { SharedWarning } from './shared-warning';
 import { TransferProgress } from './transfer-progress';
 import { suggestedName, uploadImage } from './upload';
 
@@ -67,7 +66,6 @@ export function UploadPanel({ queued }: { queued?: QueuedImage }): VNode {
           <ProjectField value={project} onChange={setProject} />
         </>
       )}
-      <SharedWarning project={project} />
       <TextField
         label="SHA-256"
         value={sha256}

@@ -7,6 +7,7 @@ use imbl::OrdSet;
 use crate::apply::context::{Cx, check_expected, first_ten, invalid, not_found};
 use crate::command::{CreateImage, DeleteImage, ReportImage};
 use crate::records::image::{Image, ImageDisk, ImageKind};
+use crate::records::project::DEFAULT;
 use crate::rules::extra_specs;
 use crate::values::id::ImageId;
 use crate::values::message::Message;
@@ -62,6 +63,16 @@ impl Cx<'_> {
             return Err(Reason::Limit { message: codes::too_many_images(&limits::CATALOG_MAX) });
         }
         Ok(())
+    }
+
+    /// The image `id`, unless `project` certainly cannot use it. The proposer checks whether an image of `default` is shared, because
+    /// that rule must hold before the cluster is upgraded.
+    pub(super) fn image_in_reach(&self, project: &str, id: ImageId) -> Result<&Image, Reason> {
+        let is_in_reach = |image: &&Image| {
+            [project, DEFAULT].contains(&image.project.as_str())
+                || self.supports(Feature::SharedImages) && self.state.can_use_image(project, image)
+        };
+        self.state.images.get(&id).filter(is_in_reach).ok_or_else(|| not_found(Kind::Image, id))
     }
 
     pub(super) fn check_image_name(&self, project: &str, name: &str) -> Result<(), Reason> {

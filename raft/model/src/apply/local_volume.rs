@@ -65,8 +65,7 @@ impl Cx<'_> {
     }
 
     pub(super) fn create_volume_from_image(&mut self, c: &CreateVolumeFromImage) -> Result<Outcome, Reason> {
-        let image = self.state.images.get(&c.image).filter(|image| image.is_usable_by(&self.actor.project));
-        let image = image.ok_or_else(|| not_found(Kind::Image, c.image))?;
+        let image = self.image_in_reach(&self.actor.project, c.image)?;
         // Only the first release stored qcow2 images that have no raw disk.
         if image.kind != ImageKind::RawDisk && image.disk.is_none() {
             return Err(invalid("image", codes::volume_needs_disk_image(&image.name)));

@@ -1,6 +1,6 @@
 //! Rebuilds. The VM's record keeps its image until the node has replaced the root disk.
 
-use crate::apply::context::{Cx, check_expected, invalid, not_found};
+use crate::apply::context::{Cx, check_expected, invalid};
 use crate::apply::guest::check_seed;
 use crate::command::RebuildVm;
 use crate::records::image::{Image, ImageKind};
@@ -27,8 +27,7 @@ impl Cx<'_> {
 
     /// The image `id`, if the project of `vm` may use it.
     pub(super) fn image_for(&self, vm: &Vm, id: ImageId) -> Result<&Image, Reason> {
-        let image = self.state.images.get(&id).filter(|image| image.is_usable_by(&vm.project));
-        image.ok_or_else(|| not_found(Kind::Image, id))
+        self.image_in_reach(&vm.project, id)
     }
 
     /// Makes the checks that a creation of `vm` with `image` would make.

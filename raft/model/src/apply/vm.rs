@@ -249,11 +249,7 @@ impl Cx<'_> {
     }
 
     fn image(&self, id: crate::values::id::ImageId) -> Result<&crate::records::image::Image, Reason> {
-        self.state
-            .images
-            .get(&id)
-            .filter(|image| image.is_usable_by(&self.actor.project))
-            .ok_or_else(|| not_found(Kind::Image, id))
+        self.image_in_reach(&self.actor.project, id)
     }
 
     /// The VM `id`, of any project: names are unique in a project, ids in the cluster.

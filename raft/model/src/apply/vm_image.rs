@@ -6,10 +6,11 @@ use crate::apply::context::{Cx, check_expected, invalid, wrong_state};
 use crate::apply::image::check_sha256;
 use crate::command::{CreateVmImage, VmImageStored};
 use crate::records::disk_snapshot::Snapshot;
-use crate::records::image::{Image, ImageDisk, ImageKind};
+use crate::records::image::{Image, ImageDisk, ImageKind, SHARED};
 use crate::records::operation::{CaptureImage, Job, OperationResult, SourceSnapshot};
 use crate::rules::actions::VmAction;
 use crate::values::reply::{Kind, Outcome, Reason};
+use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
@@ -53,6 +54,10 @@ impl Cx<'_> {
         let is_qcow2 = parent.kind == ImageKind::Qcow2Disk && parent.disk.is_none();
         let (size_bytes, sha256) = (c.size_bytes, c.sha256.clone());
         let raw = ImageDisk { format: "raw".to_owned(), packed: None, size_bytes, sha256: sha256.clone() };
+        let mut properties = parent.properties_of_copy(&job.properties);
+        if self.supports(Feature::SharedImages) && !job.properties.contains_key(SHARED) {
+            properties.remove(SHARED);
+        }
         let image = Image {
             id: job.image,
             project: vm.project,
@@ -60,7 +65,7 @@ impl Cx<'_> {
             kind: if is_qcow2 { ImageKind::Qcow2Disk } else { ImageKind::RawDisk },
             size_bytes,
             sha256,
-            properties: parent.properties_of_copy(&job.properties),
+            properties,
             disk: (!is_qcow2).then_some(raw),
             holders: OrdSet::unit(c.node),
             created_at: self.at,

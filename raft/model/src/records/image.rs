@@ -8,7 +8,6 @@ use imbl::OrdSet;
 use serde::{Deserialize, Serialize};
 
 use crate::records::openstack;
-use crate::records::project::DEFAULT;
 use crate::values::id::{ImageId, NodeId, Revision, Timestamp};
 
 /// The property with the least memory of a new VM, in MiB.
@@ -17,8 +16,10 @@ pub const MIN_MEMORY_MIB: &str = "holm:min_memory_mib";
 pub const MIN_DISK_GIB: &str = "holm:min_disk_gib";
 /// The property that refuses the deletion of the image while it is `true`.
 pub const PROTECTED: &str = "holm:protected";
-/// The property that is `true` if the image contains the disk of a VM. With `false`, readers may download a disk.
+/// The property that is `true` if the image contains the disk of a VM. With `false`, a disk is not private.
 pub const FROM_VM: &str = "holm:from_vm";
+/// The property that is `true` if all projects can use the image, and `false` if only its own can.
+pub const SHARED: &str = "holm:shared";
 
 /// The property that is `true` if the VMs of the image get the boot helper.
 pub const BOOT_HELPER: &str = "holm:boot_helper";
@@ -36,6 +37,10 @@ pub const OS_TYPE: &str = "os_type";
 /// The property that is `true` if the guest runs `qemu-guest-agent` on vsock. OpenStack's `hw_qemu_guest_agent` means a serial port,
 /// and existing VMs may have it.
 pub const GUEST_AGENT: &str = "holm:guest_agent";
+
+/// The size and the digest of the image of an empty disk.
+pub const BLANK_BYTES: usize = 4096;
+pub const BLANK_SHA256: &str = "ad7facb2586fc6e966c004d7d1d16b024f5805ff7cb47c7a85dabd8b48892ca7";
 
 const UNKNOWN_FORMAT: &str = "unknown";
 
@@ -87,11 +92,6 @@ impl Image {
     /// The version, if the image is a release of Holm. Operators can change the property, so each node checks it again.
     pub fn release(&self) -> Option<&str> {
         self.properties.get(RELEASE).filter(|_| self.kind == ImageKind::Kernel).map(String::as_str)
-    }
-
-    /// Whether VMs of `project` may boot from the image: images of `default` are usable by all.
-    pub fn is_usable_by(&self, project: &str) -> bool {
-        self.project == project || self.project == DEFAULT
     }
 
     /// The properties of an image that is made from a VM of this one, with those that the request adds.

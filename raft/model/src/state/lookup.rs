@@ -92,13 +92,6 @@ impl State {
         }
     }
 
-    /// An image that VMs of `project` may boot from, by id or name: an image of the project, or of `default`, which all
-    /// share.
-    pub fn find_usable_image(&self, project: &str, name_or_id: &str) -> Option<&Image> {
-        let image = self.find_image(project, name_or_id).or_else(|| self.find_image(DEFAULT, name_or_id));
-        image.filter(|image| image.is_usable_by(project))
-    }
-
     /// An aggregate by id or name.
     pub fn find_aggregate(&self, name_or_id: &str) -> Option<&Aggregate> {
         match name_or_id.parse::<AggregateId>() {

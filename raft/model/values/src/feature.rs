@@ -158,4 +158,5 @@ features! {
     GroupsSeparator = 11, // Single sign-on has a separator for a groups claim that is a text.
     SessionKeyRotation = 11, // A new authority also replaces the key of OpenStack's sessions.
     CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
+    SharedImages = 11, // An image of any project can be shared, and a copy of it is not.
 }

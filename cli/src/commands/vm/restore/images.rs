@@ -19,7 +19,7 @@ pub async fn send(
     missing: &[MissingImage],
 ) -> Result<(), Error> {
     for MissingImage { name, sha256, warning } in missing {
-        let saved = record.images.iter().find(|saved| saved.sha256 == *sha256);
+        let saved = record.backup.images.iter().find(|saved| saved.sha256 == *sha256);
         let Some((saved, root)) = saved.zip(source.root.clone()) else { continue };
         let (file, size) = (file_of(saved), saved.size_bytes);
         let opened = blocking(move || {
@@ -40,7 +40,12 @@ pub async fn send(
                 ImageKind::RawDisk => Kind::RawDisk,
                 ImageKind::Qcow2Disk => Kind::Qcow2Disk,
             }),
-            properties: saved.properties.clone().into_iter().collect(),
+            properties: saved
+                .properties
+                .clone()
+                .into_iter()
+                .filter(|(key, _)| key != holm_api::image::SHARED)
+                .collect(),
             ..Import::default()
         };
         output::warn(warning.as_slice());

@@ -34,6 +34,7 @@ fn images_are_printed_in_all_formats() {
         sha256: "ab".repeat(32),
         disk: Some(ImageDisk { format: "qcow2".into(), packed: Some("xz".into()), size_bytes: 3 << 30 }),
         properties: [("hw_architecture".to_owned(), "x86_64".to_owned())].into(),
+        shared: false,
         holders: vec![node_ref(1, "n1"), node_ref(2, "n2")],
         created_at: at("11:00:00"),
         revision: 8,

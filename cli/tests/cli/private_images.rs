@@ -1,0 +1,61 @@
+//! An image that may contain an existing system stays in its project.
+
+use crate::cluster::{Cluster, noise};
+
+#[test]
+fn other_projects_use_an_image_only_while_it_is_shared() {
+    let Some(mut site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    std::fs::write(site.path("server"), noise(1 << 16)).unwrap();
+    site.good("image import @/server");
+    site.good("project create shop");
+    site.good("project create office");
+    site.good("image import @/server --name template --project office --property holm:shared=true");
+    let ben = site.close_with_token("ben --role operator --project shop");
+    let id = site.json("image show server")["id"].as_str().unwrap().to_owned();
+    let as_ben = |site: &mut Cluster, work: &dyn Fn(&Cluster)| {
+        let root = std::mem::replace(&mut site.variables, ben.clone());
+        work(site);
+        site.variables = root;
+    };
+    let assert_refused = |site: &Cluster| {
+        for line in [
+            "vm create spy --memory 64M --image",
+            "volume create loot --image",
+            "vm rebuild own --image",
+            "vm rescue own --image",
+        ] {
+            for image in ["server", &id] {
+                site.bad(
+                    &format!("{line} {image}"),
+                    &["is private", "holm image set server --property holm:shared=true"],
+                );
+            }
+        }
+    };
+    as_ben(&mut site, &|site| {
+        site.good("vm create own --memory 64M --image template");
+        assert_refused(site);
+        assert!(!site.good("image list").contains("server"));
+        site.bad("image import @/server --name mine --property holm:shared=true", &["administrator"]);
+    });
+
+    site.good("image set server --property holm:shared=true");
+    as_ben(&mut site, &|site| {
+        site.good("vm create till --memory 64M --image server");
+        site.good("vm stop till");
+        site.good("image create copy --vm till");
+        assert_eq!(site.json("image show copy")["shared"], false);
+    });
+
+    site.good("image set server --property holm:shared-");
+    site.good("image set template --project office --property holm:shared=false");
+    as_ben(&mut site, &|site| {
+        assert_refused(site);
+        for line in
+            ["vm rebuild till", "vm rebuild own", "vm clone till twin", "vm delete till", "trash list"]
+        {
+            site.good(line);
+        }
+    });
+}
