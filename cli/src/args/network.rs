@@ -16,7 +16,7 @@ pub enum Verb {
     List(List),
     /// Show a network.
     Show(Target),
-    /// Change the LAN, IPv6, DNS or encryption settings of a network.
+    /// Change the LAN, IPv6, DNS, encryption or isolation settings of a network.
     ///
     /// Only administrators can change the device and the addresses of a `bridge` network.
     Set(Set),
@@ -105,20 +105,35 @@ pub struct Settings {
     #[arg(long)]
     pub domain: Option<String>,
     /// Whether the traffic of a `nat` network is encrypted between nodes. This needs a closed cluster and WireGuard, and
-    /// lowers the MTU of the VMs [default for a new network: on where possible].
+    /// lowers the MTU of the VMs [default: on while the cluster is closed].
     #[arg(long = "encryption", value_enum, value_name = "ENCRYPTION")]
     pub encrypted: Option<Switch>,
+    /// Make an exception to the isolation of a `nat` network: `host:5432` or `host:123/udp` for a service of the nodes,
+    /// `projects:shop+office` for the VMs of two projects, or `low-ports` for source ports below 1024. Only administrators
+    /// can use this option. Can be repeated.
+    #[arg(long, value_name = "ALLOWANCE", value_delimiter = ',')]
+    pub allow: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("change").required(true).multiple(true).args([
-    "ipv6", "subnet6", "resolvers", "domain", "encrypted", "default_resolvers", "default_domain",
+    "ipv6", "subnet6", "resolvers", "domain", "encrypted", "allow", "revoke", "isolated", "default_resolvers", "default_domain",
     "device", "vlan", "subnet", "range", "gateway", "no_gateway", "site_dhcp"])))]
 pub struct Set {
     /// The name or id of the network.
     pub network: String,
     #[command(flatten)]
     pub settings: Settings,
+    /// Remove an exception that --allow has made, and end its connections. Can be repeated.
+    #[arg(long, value_name = "ALLOWANCE", value_delimiter = ',')]
+    pub revoke: Vec<String>,
+    /// Whether the VMs of a `nat` network are kept from the services of the nodes, from other projects and from low source
+    /// ports. If connections would end, the command lists them and changes nothing. Only administrators can use this option.
+    #[arg(long = "isolation", value_enum, value_name = "ISOLATION")]
+    pub isolated: Option<Switch>,
+    /// Turn the isolation on although connections would end.
+    #[arg(long, requires = "isolated")]
+    pub end_connections: bool,
     /// Use the DNS servers of each node again.
     #[arg(long, conflicts_with = "resolvers")]
     pub default_resolvers: bool,

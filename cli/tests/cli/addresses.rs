@@ -1,6 +1,6 @@
 //! A site survives new addresses, and no VM runs twice because of them (FENCING.md, rule 24e).
 
-mod lan;
+pub mod lan;
 mod lines;
 
 use holm_api::AlertState::Firing;

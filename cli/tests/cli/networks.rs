@@ -1,5 +1,9 @@
 //! Security groups, interfaces and the settings of networks, as a user manages them on real daemons.
 
+mod encryption;
+mod guests;
+mod isolation;
+
 use crate::dev::Dev;
 
 /// A cluster with the VMs `till` and `db`, each in the security group of its name with an `s` added.

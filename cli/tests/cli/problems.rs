@@ -261,6 +261,9 @@ fn every_kind_has_a_case() {
         "vm-long-pause",
         // `trash_space` has its case.
         "trash-evicted",
+        // `networks::isolation` and the model's tests have these.
+        "network-not-isolated",
+        "network-unencrypted",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -1,7 +1,7 @@
 //! The facts about this host that decide whether a running guest can migrate to it.
 
 use std::collections::BTreeSet;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -61,10 +61,12 @@ impl MigrationProbe {
         let published = app.raft.state();
         let state = &published.state;
         let ipv6_address = ipv6_address(state, app.raft.node_id()).await;
+        let addresses = host_addresses(state, app.raft.node_id(), has_networks.is_some()).await;
         let lacks_mesh = app.replication_links.mesh_health().problem.is_some();
         (state.supports(Feature::Migrations)).then(|| MigrationFacts {
             lacks_filtering,
             ipv6_address,
+            addresses,
             cpu_features: self.cpu_features.clone(),
             can_reflink: self.can_reflink,
             missing_networks: match has_networks {
@@ -73,6 +75,17 @@ impl MigrationProbe {
             },
         })
     }
+}
+
+/// The addresses from which other nodes keep their guests away. Those of the last report stay if the host cannot list them.
+async fn host_addresses(state: &State, me: NodeId, is_real: bool) -> BTreeSet<IpAddr> {
+    if is_real && state.supports(Feature::SafeNetworks) {
+        let probe = holm_vmm::task::spawn_blocking(holm_net::interfaces::routable_addresses);
+        if let Ok(Ok(Ok(found))) = tokio::time::timeout(PROBE_TIMEOUT, probe).await {
+            return found.into_iter().take(holm_model::limits::HOST_ADDRESSES_MAX).collect();
+        }
+    }
+    state.nodes.get(&me).and_then(|node| Some(node.migration_facts()?.addresses.clone())).unwrap_or_default()
 }
 
 fn has_ipv6(state: &State) -> bool {

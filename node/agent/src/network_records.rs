@@ -1,5 +1,7 @@
 //! The networks that the cluster's records want on one host. Pure.
 
+mod isolation;
+mod lookup;
 mod node_addresses;
 #[cfg(test)]
 mod tests;
@@ -8,11 +10,10 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use holm_model::firewall::{self, Policy};
-use holm_model::migration_facts::MigrationFacts;
 use holm_model::names::host_name;
 use holm_model::network::{Network, NetworkKind};
 use holm_model::node::Node;
-use holm_model::port::{Port, Protocol, Publish, ipv6_address};
+use holm_model::port::{Port, Publish, ipv6_address};
 use holm_model::vm::Vm;
 use holm_model::{NetworkId, NodeId, State, VmId};
 use holm_net::desired::{
@@ -20,6 +21,7 @@ use holm_net::desired::{
 };
 use holm_net::mesh;
 
+use self::lookup::{has_networks, holder, protocol};
 use self::node_addresses::NodeAddresses;
 use super::network_trails::trails;
 use super::replication_link;
@@ -50,6 +52,9 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
         others.filter_map(|(id, node)| Some((*id, node.preferred()?))).collect();
     add_relays(state, me, &nodes, trails, &mut networks);
     add_guests(state, &mut networks);
+    for (id, network) in &mut networks {
+        network.isolation = isolation::of_network(state, &state.networks[id], &network.ports);
+    }
     let tunnelled = networks.values().any(|network| matches!(network.kind, Kind::Nat { .. }));
     for (vm, ports) in state.ports.iter().filter(|_| tunnelled) {
         let Some(holder) = holder(state, vm) else { continue };
@@ -79,18 +84,13 @@ pub fn wanted(state: &State, me: NodeId, mut addresses: impl FnMut(&str) -> Vec<
         node: me.0,
         replication: replication_link::inbound(state, me, &mut address),
         policy: Policy::of(state, me),
+        nodes: isolation::nodes(state, me, &known),
     }
 }
 
-/// Whether the node enforces security groups. One whose networks are disabled reports all of them as missing.
+/// Whether the node enforces security groups.
 fn filters(state: &State, node: &Node) -> bool {
-    let has_networks =
-        |facts: &MigrationFacts| state.networks.keys().any(|id| !facts.missing_networks.contains(id));
-    firewall::can_filter(node) && node.migration_facts().is_none_or(has_networks)
-}
-
-fn holder(state: &State, vm: &VmId) -> Option<NodeId> {
-    Some(state.vms.get(vm)?.claim.as_ref()?.node)
+    firewall::can_filter(node) && has_networks(state, node)
 }
 
 /// The address to which the network's tunnel sends the frames for another node. `nodes` has their plain addresses.
@@ -218,12 +218,5 @@ fn local(vm: &Vm, position: u8, port: &Port, is_incoming: bool) -> desired::Port
         options: port.options.clone(),
         project: vm.project.clone(),
         has_migrated: false,
-    }
-}
-
-fn protocol(protocol: Protocol) -> desired::Protocol {
-    match protocol {
-        Protocol::Tcp => desired::Protocol::Tcp,
-        Protocol::Udp => desired::Protocol::Udp,
     }
 }

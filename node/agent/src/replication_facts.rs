@@ -52,21 +52,15 @@ fn probe(app: &App, drbd: &Drbd, before: &ReplicationFacts) -> ReplicationFacts 
         no_drbd: drbd.check().err().map(|missing| Message::from(missing.to_string()).clip()),
         no_mesh,
         mesh_key: identity.map(|key| MeshKey(PrivateKey::derive(key.pkcs8().reveal()).public())),
-        trusted_address: state.policy.replication.trusted_link.and_then(|link| match host_addresses() {
-            Some(found) => trusted_address(link, peer_address, before.trusted_address, &found),
-            None => before.trusted_address,
+        trusted_address: state.policy.replication.trusted_link.and_then(|link| {
+            match holm_net::interfaces::routable_addresses() {
+                Ok(found) => {
+                    trusted_address(link, peer_address, before.trusted_address, &Vec::from_iter(found))
+                }
+                Err(_) => before.trusted_address,
+            }
         }),
     }
-}
-
-/// None if they cannot be read.
-fn host_addresses() -> Option<Vec<IpAddr>> {
-    let addresses = nix::ifaddrs::getifaddrs().ok()?.filter_map(|interface| {
-        let address = interface.address?;
-        let ipv4 = address.as_sockaddr_in().map(|it| IpAddr::from(it.ip()));
-        ipv4.or_else(|| address.as_sockaddr_in6().map(|it| IpAddr::from(it.ip())))
-    });
-    Some(addresses.collect())
 }
 
 /// Chooses among the host's addresses on `link`. The choice stays when the host gets more, such as a floating address.

@@ -127,8 +127,8 @@ pub use migration::{
     MigrateVm, MigrateVmQuery, MigrationCost, MigrationObstacle, MigrationPlan, VmMigration,
 };
 pub use network::{
-    CreateNetwork, EmptyNetwork, HostInterface, HostInterfaces, InterfaceOptions, Network, NetworkKind,
-    PatchNetwork, PatchVmNetworks, Port, PortRequest, SetVmNetworks,
+    CreateNetwork, EmptyNetwork, ExposedConnection, ExposedConnections, HostInterface, HostInterfaces,
+    InterfaceOptions, Network, NetworkKind, PatchNetwork, PatchVmNetworks, Port, PortRequest, SetVmNetworks,
 };
 pub use node::{
     Condition, DrainPinned, Fence, Hypervisor, HypervisorKind, Inventory, InventoryOverride, LostVm,

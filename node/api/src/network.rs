@@ -50,6 +50,12 @@ pub struct Network {
     /// Whether the traffic between nodes is encrypted with WireGuard.
     #[serde(default)]
     pub encrypted: bool,
+    /// Whether the guests of a `nat` network are kept from the services of the nodes, from other projects and from low source ports.
+    #[serde(default)]
+    pub isolated: bool,
+    /// The exceptions to the isolation.
+    #[serde(default)]
+    pub allow: Vec<String>,
     /// Number of VMs on the network.
     pub vm_count: u64,
     pub created_at: Timestamp,
@@ -125,10 +131,13 @@ pub struct CreateNetwork {
     /// The search domain of the guests. The default for a `nat` network is `NAME.internal`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub domain: Option<String>,
-    /// With `nat`, whether to encrypt the traffic between nodes. By default, it is encrypted if the cluster is closed and
-    /// all nodes can use WireGuard.
+    /// With `nat`, whether to encrypt the traffic between nodes. By default, it is encrypted while the cluster is closed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypted: Option<bool>,
+    /// With `nat`, exceptions to the isolation, such as `host:5432`, `host:123/udp`, `projects:shop+office` or `low-ports`. For
+    /// administrators only.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow: Option<Vec<String>>,
     /// Creates the network even if it contains addresses of the nodes, or if systemd-networkd or NetworkManager manages
     /// `device`. For administrators only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -154,6 +163,18 @@ pub struct PatchNetwork {
     /// With `nat`, whether to encrypt the traffic between nodes. This changes the MTU of the guests.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub encrypted: Option<bool>,
+    /// With `nat`, turns the isolation on or off. For administrators only, like the next two fields.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub isolated: Option<bool>,
+    /// Exceptions to the isolation to add, in the same form as for a new network.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub allow: Vec<String>,
+    /// Exceptions to remove. Their connections end.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revoke: Vec<String>,
+    /// Turns the isolation on although connections would end. Without it, the refusal lists them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub end_connections: bool,
     /// With `bridge`, the bridge or interface of each node. For administrators only, like the next four fields.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub device: Option<String>,
@@ -173,6 +194,26 @@ pub struct PatchNetwork {
     /// Accepts a `subnet6` or `range` that contains addresses of the nodes, or a managed `device`. For administrators only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub force: bool,
+}
+
+/// Response of `GET /v1/nodes/{node}/connections/{network}`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ExposedConnections {
+    pub items: Vec<ExposedConnection>,
+    /// The number of items after the first 1,000.
+    pub omitted: u64,
+}
+
+/// The tracked connections of one guest to one destination, which pass an isolated network only with an allowance.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+pub struct ExposedConnection {
+    /// `PROJECT/NAME`, or an extra address.
+    pub vm: String,
+    pub to: String,
+    pub protocol: String,
+    /// Null if no allowance covers the protocol.
+    pub allowance: Option<String>,
+    pub count: u64,
 }
 
 /// Response of `GET /v1/nodes/{node}/interfaces`.

@@ -1,6 +1,7 @@
 //! The wanted state of this node's networks: plain data, which the agent makes from the replicated state.
 
 mod addresses;
+mod isolation;
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
@@ -13,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub(crate) use self::addresses::LINK_LOCAL;
 pub use self::addresses::link_local;
+pub use self::isolation::{Isolation, Nodes, Peers};
 
 /// A MAC address.
 pub type Mac = [u8; 6];
@@ -48,6 +50,8 @@ pub struct DesiredState {
     /// The rules and the members of the security groups that this node enforces.
     #[serde(default)]
     pub policy: Policy,
+    #[serde(default)]
+    pub nodes: Nodes,
 }
 
 /// Packets that another node sends to a port of this host.
@@ -107,6 +111,9 @@ pub struct Network {
     /// are then those of the mesh as well.
     #[serde(default)]
     pub mesh_address: Option<Ipv4Addr>,
+    /// None unless this is an isolated `nat` network.
+    #[serde(default)]
+    pub isolation: Option<Isolation>,
 }
 
 /// The name of a VM, and its addresses on one network.
@@ -245,6 +252,7 @@ impl Network {
             names,
             extra_addresses,
             mesh_address,
+            isolation: None,
         }
     }
 

@@ -61,7 +61,9 @@ impl Targets {
         let published = self.outside.keys().map(|(family, _)| *family);
         let families: BTreeSet<Family> = self.guests.iter().copied().map(family).chain(published).collect();
         let deleted = families.into_iter().try_for_each(|family| {
-            conntrack::delete_udp_flows(family, |original, reply| self.is_stale(original, reply))
+            conntrack::delete_flows(family, Some(Protocol::Udp.number()), |flow| {
+                self.is_stale(flow.original, flow.reply)
+            })
         });
         if self.outside.is_empty() { Ok(()) } else { deleted }
     }
@@ -87,7 +89,7 @@ impl Targets {
     }
 }
 
-fn family(ip: IpAddr) -> Family {
+pub fn family(ip: IpAddr) -> Family {
     if ip.is_ipv4() { Family::Ipv4 } else { Family::Ipv6 }
 }
 

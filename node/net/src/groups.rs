@@ -193,7 +193,7 @@ impl Groups {
         }
         let name = format!("{}_blocked", self.scope.table());
         let elements = taps.iter().map(|tap| (interface(tap).to_vec(), Vec::new())).collect();
-        let sets = vec![Set { name: "taps", key: vec![Type::Interface], data: Vec::new(), elements }];
+        let sets = vec![Set { name: "taps".into(), key: vec![Type::Interface], data: Vec::new(), elements }];
         let chains = Side::BOTH.map(|side| {
             let tap =
                 Expression::Meta { key: side.pick(Meta::InterfaceIn, Meta::InterfaceOut), to: REGISTER };

@@ -51,6 +51,8 @@ pub enum Error {
     Ipv6(#[source] io::Error),
     #[error("cannot redirect existing UDP flows to the VMs that publish their ports")]
     Flows(#[source] io::Error),
+    #[error("cannot end the connections that guests have opened from low source ports")]
+    LowPorts(#[source] io::Error),
 }
 
 /// The steps that make the host match, and the observation from which they follow.

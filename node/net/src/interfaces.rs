@@ -1,5 +1,6 @@
 //! Describes the host's own interfaces, so that a node can check a new network against every host of the cluster.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -9,7 +10,7 @@ use netlink_packet_route::address::{AddressAttribute, AddressHeaderFlags, Addres
 
 use crate::bridge_config;
 use crate::managers::{Manager, Managers};
-use crate::names::{BRIDGES, Scope};
+use crate::names::{BRIDGES, MESHES, Scope};
 use crate::netlink::Netlink;
 use crate::observe::observe;
 
@@ -45,6 +46,23 @@ pub fn list(managers: &Managers) -> io::Result<Vec<HostInterface>> {
         vlan: interface.vlan.and_then(|(id, over)| Some((id, observed.interfaces.get(&over)?.name.clone()))),
     });
     Ok(described.collect())
+}
+
+/// The addresses at which other machines may reach this host, except those of Holm's gateways and meshes.
+///
+/// # Errors
+/// When the kernel refuses a query.
+pub fn routable_addresses() -> io::Result<BTreeSet<IpAddr>> {
+    let own = nix::ifaddrs::getifaddrs()?
+        .filter(|it| ![BRIDGES, MESHES].iter().any(|of| it.interface_name.starts_with(of)));
+    let addresses = own.filter_map(|interface| {
+        let address = interface.address?;
+        let ipv4 = address.as_sockaddr_in().map(|it| IpAddr::from(it.ip()));
+        ipv4.or_else(|| {
+            Some(address.as_sockaddr_in6()?.ip()).filter(|ip| !ip.is_unicast_link_local()).map(IpAddr::from)
+        })
+    });
+    Ok(addresses.filter(|ip| !ip.is_loopback()).collect())
 }
 
 /// A lasting, routable IPv6 address of the interface that has the address `own`. A static one is preferred.

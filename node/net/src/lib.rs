@@ -21,6 +21,7 @@ pub mod lan;
 mod leases;
 mod link_watch;
 mod listeners;
+mod low_ports;
 pub mod managers;
 pub mod mesh;
 mod missing;

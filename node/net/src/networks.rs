@@ -12,6 +12,7 @@ use crate::firewall::Firewall;
 use crate::groups::{Groups, Watch};
 use crate::host::{Error, Host, HostPlan};
 use crate::host_lan::{Attachment, attachments};
+use crate::low_ports::LowPorts;
 use crate::managers::Managers;
 use crate::names::Scope;
 use crate::netlink::Netlink;
@@ -44,6 +45,7 @@ pub struct Networks {
     servers: Servers,
     firewall: Firewall,
     groups: Groups,
+    low_ports: LowPorts,
 }
 
 /// State of the host after a run.
@@ -88,6 +90,7 @@ impl Networks {
             servers: Servers::new(settings.resolvers.clone()).after(&memory.wanted),
             memory,
             firewall: Firewall::default(),
+            low_ports: LowPorts::default(),
             groups: Groups::new(scope, settings.address),
             settings,
         }
@@ -130,7 +133,10 @@ impl Networks {
         }
         let routing_before = std::mem::replace(&mut self.memory.routing_for_us, todo.routing_for_us.clone());
         self.save_if(routing_before != todo.routing_for_us);
-        let errors = self.host.perform(&mut netlink, &todo);
+        let mut errors = self.host.perform(&mut netlink, &todo);
+        if urgency == Urgency::Normal && !errors.iter().any(|error| matches!(error, Error::Tables(_))) {
+            errors.extend(self.low_ports.close(safe).map_err(Error::LowPorts).err());
+        }
         let is_unchanged = todo.steps.is_empty() && todo.moves.is_empty();
         let after = match is_unchanged {
             true => todo,

@@ -222,7 +222,7 @@ fn of_error(error: &Error) -> Problem {
     let (source, part) = match error {
         Error::Look(source) => (source, "netlink"),
         Error::Tables(source) => (source, "nftables (nf_tables, nft_fib_inet, nft_masq, nft_nat)"),
-        Error::Flows(_) | Error::Ipv6(_) | Error::Relays(_) => return other(),
+        Error::Flows(_) | Error::LowPorts(_) | Error::Ipv6(_) | Error::Relays(_) => return other(),
         Error::Forward { source, .. } => (source, "IPv4 forwarding"),
         Error::Step(refused) => {
             let code = refused.source.raw_os_error();

@@ -5,9 +5,11 @@
 pub(crate) mod addresses;
 pub(crate) mod dns;
 mod frames;
+mod hosts;
 pub(crate) mod matching;
 mod mesh;
 mod packets;
+mod projects;
 mod published;
 mod relays;
 mod routing;

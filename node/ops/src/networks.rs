@@ -1,8 +1,11 @@
 //! Networks that VMs are connected to.
 
+mod allowances;
 mod conflicts;
+pub mod connections;
 pub mod empty;
 pub mod hosts;
+mod isolation;
 mod lan;
 pub mod request;
 pub(super) mod settings;
@@ -10,7 +13,7 @@ pub(super) mod settings;
 use std::net::Ipv4Addr;
 
 use holm_api::{Code, CreateNetwork, PatchNetwork, Port};
-use holm_model::access::AccessRole;
+use holm_model::access::{AccessMode, AccessRole};
 use holm_model::network::{self, Bridge, NetworkKind, NetworkLabels, NetworkSettings, SubnetLabel};
 use holm_model::reply::Kind;
 use holm_model::version::Feature;
@@ -61,9 +64,10 @@ pub async fn create_from(
         resolvers: Some(body.resolvers.clone()),
         domain: body.domain.clone(),
         encrypted: body.encrypted,
+        allow: body.allow.clone().unwrap_or_default(),
         ..PatchNetwork::default()
     };
-    let unencrypted = Mutex::new(None);
+    isolation::check_rights(&intent.caller, &asked)?;
     let build = |state: &Model| {
         let kind = match &wanted {
             Some(NetworkKind::Bridge(bridge)) => {
@@ -76,9 +80,7 @@ pub async fn create_from(
         };
         let mut settings = settings::changed(state, id, &NetworkSettings::default(), &asked)?;
         if body.encrypted.is_none() && matches!(kind, NetworkKind::Nat { .. }) {
-            let default = settings::encrypts_by_default(state, &body.name);
-            settings.is_encrypted = default == Ok(true);
-            *unencrypted.lock() = default.err();
+            settings.is_encrypted = state.access.mode == AccessMode::Closed;
         }
         if !body.force {
             conflicts::check(&kind, &hosts)?;
@@ -97,7 +99,6 @@ pub async fn create_from(
         let refused = match attempt(&app.raft, &intent, Basis::Fresh, &build).await {
             Ok(Ok(accepted)) => {
                 let mut warnings = conflicts::unchecked(&hosts);
-                warnings.extend(unencrypted.lock().take());
                 if let Some(NetworkKind::Bridge(bridge)) = &wanted {
                     warnings.extend(conflicts::missing_device(bridge, &hosts));
                     warnings.extend(conflicts::managed_vlans(bridge, &hosts));
@@ -126,7 +127,13 @@ pub async fn update(
     body: &PatchNetwork,
 ) -> Result<(Accepted, Vec<String>)> {
     intent.require(AccessRole::Operator)?;
-    if *body == (PatchNetwork { force: body.force, ..PatchNetwork::default() }) {
+    if *body
+        == (PatchNetwork {
+            force: body.force,
+            end_connections: body.end_connections,
+            ..PatchNetwork::default()
+        })
+    {
         return Err(Failure::missing("ipv6", "is required, unless the request changes another setting"));
     }
     update_with_labels(app, intent, name, body, &|_| {}).await
@@ -144,6 +151,8 @@ pub async fn update_with_labels(
     if body.force {
         intent.caller.require(AccessRole::Administrator, "`--force`")?;
     }
+    isolation::check_rights(&intent.caller, body)?;
+    let ended = isolation::check_switch(app, |state| find(state, &intent.project, name), body).await?;
     let changes_lan = lan::is_requested(body);
     if changes_lan {
         intent.caller.require(AccessRole::Administrator, "a change of a network's LAN")?;
@@ -182,7 +191,7 @@ pub async fn update_with_labels(
         Ok(Command::UpdateNetwork(command::UpdateNetwork { id, settings, lan, expected }))
     };
     let accepted = perform_until_current(&app.raft, intent, &build).await?;
-    Ok((accepted, [conflicts::unchecked(&hosts), warnings.into_inner()].concat()))
+    Ok((accepted, [conflicts::unchecked(&hosts), warnings.into_inner(), ended].concat()))
 }
 
 /// Finds a network that the project may change.

@@ -63,7 +63,7 @@ async fn show(request: ShowRequest<Network>) -> Result<Answer<Network>> {
     request.answer().await
 }
 
-/// Change the LAN, IPv6, DNS or encryption settings of a network.
+/// Change the LAN, IPv6, DNS, encryption or isolation settings of a network.
 #[documented(patch, path = "/v1/networks/{network}", tag = "networks",
     params(("network" = String, Path, description = "Name or id"), WriteHeaders, MatchHeader),
     request_body = PatchNetwork,
@@ -113,6 +113,8 @@ fn shown(view: &View<'_>, network: &network::Network) -> Network {
         resolvers: network.settings.resolvers.iter().map(ToString::to_string).collect(),
         domain: network.domain(),
         encrypted: network.settings.is_encrypted,
+        isolated: network.settings.is_isolated,
+        allow: network.settings.allowed.iter().map(ToString::to_string).collect(),
         vm_count: vm_count as u64,
         created_at: timestamp(network.created_at),
         revision: network.revision.0,

@@ -152,6 +152,7 @@ const NETWORK: &[Field] = &[
     field("resolvers", TEXTS, "DNS servers."),
     field("domain", Text, "The search domain."),
     field("encrypted", Flag, "Whether the traffic between nodes is encrypted.").open().even_empty(),
+    field("allow", TEXTS, "Exceptions to the isolation, such as host:5432.").open().even_empty(),
     field("force", Flag, "Creates the network although it conflicts with the hosts' configuration.")
         .initial(),
 ];

@@ -152,6 +152,10 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
         return Vec::new();
     }
     let has = |setting: &str| changed.contains(setting);
+    let only_in = |these: &Option<Vec<String>>, others: &Option<Vec<String>>| -> Vec<String> {
+        let is_missing = |it: &&String| has("allow") && !others.iter().flatten().any(|other| other == *it);
+        these.iter().flatten().filter(is_missing).cloned().collect()
+    };
     let works = match (wanted.clone(), live) {
         (Record::Link(link), _) => vec![Work::SetLink(link)],
         (Record::Config(new), Record::Config(old)) => {
@@ -167,7 +171,9 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
                     .map(Work::PatchImage),
             )
         }
-        (Record::Network(network), _) => vec![Work::PatchNetwork(PatchNetwork {
+        (Record::Network(network), Record::Network(old)) => vec![Work::PatchNetwork(PatchNetwork {
+            allow: only_in(&network.allow, &old.allow),
+            revoke: only_in(&old.allow, &network.allow),
             ipv6: has("ipv6").then_some(network.ipv6),
             subnet6: network.subnet6.filter(|_| has("subnet6")),
             resolvers: has("resolvers").then_some(network.resolvers),
@@ -179,6 +185,7 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
             gateway: has("gateway").then(|| network.gateway.unwrap_or_default()),
             range: has("range").then(|| network.range.unwrap_or_default()),
             force: network.force,
+            ..PatchNetwork::default()
         })],
         (Record::SecurityGroup(new), Record::SecurityGroup(old)) => {
             vec![Work::SetRules(CreateSecurityGroup {
@@ -197,7 +204,7 @@ pub fn update(wanted: &Record, live: &Record, changed: &BTreeSet<String>, restar
         (Record::Vm(new), Record::Vm(old)) => {
             update_vm(&new, &old.request, changed, restarts).into_iter().map(Work::Vm).collect()
         }
-        (Record::SecurityGroup(_) | Record::Vm(_) | Record::Config(_), _) => Vec::new(),
+        (Record::Network(_) | Record::SecurityGroup(_) | Record::Vm(_) | Record::Config(_), _) => Vec::new(),
     };
     on(wanted, works)
 }

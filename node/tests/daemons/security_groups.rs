@@ -52,6 +52,10 @@ async fn a_project_neither_uses_nor_sees_the_groups_of_another() {
 
     shop.ask(Method::POST, "/v1/vms", vm("web", &json!({"network": "default"}))).await.expect(202);
     let question = format!("/v1/reachability?from=web&to={}&port=80", address.as_str().expect("an address"));
+    let separated = shop.ask(Method::GET, &question, Value::Null).await.expect(200).json;
+    assert_eq!(separated["verdict"], "blocked");
+    assert!(!separated.to_string().contains("secret"), "{separated}");
+    daemon.patch("/v1/networks/default", json!({"allow": ["projects:default+shop"]})).await.expect(200);
     let answer = shop.ask(Method::GET, &question, Value::Null).await.expect(200).json;
     assert_eq!(answer["steps"][2]["verdict"], "unknown");
     assert!(!answer.to_string().contains("vault") && !answer.to_string().contains("secret"), "{answer}");

@@ -50,6 +50,7 @@ mod migration;
 mod mirror;
 mod moving;
 mod network;
+mod network_defaults;
 mod network_settings;
 mod node;
 mod node_files;

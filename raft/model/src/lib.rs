@@ -53,6 +53,7 @@ pub use values::resources::{Inventory, ResourceClass, Resources};
 pub use values::{codes, decimal, id, legacy, limits, message, reply, resources, secret, shared, version};
 pub use {records::accepted_risk, rules::risk};
 pub use {records::alert, rules::alerts};
+pub use {records::allowance, rules::isolation};
 pub use {records::backup, rules::backup_alerts, rules::backups, rules::disk_series, rules::retention};
 pub use {records::disk_snapshot, rules::snapshot_schedule};
 pub use {records::host_software, records::host_update, rules::reboot_guests};

@@ -4,6 +4,7 @@ pub mod accepted_risk;
 pub mod access;
 pub mod aggregate;
 pub mod alert;
+pub mod allowance;
 pub mod backup;
 pub mod cell;
 pub mod cell_vm;

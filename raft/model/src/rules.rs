@@ -15,6 +15,7 @@ pub mod guests;
 pub mod holds;
 pub mod hypervisors;
 pub mod image_holders;
+pub mod isolation;
 pub mod lan_addresses;
 pub mod lines;
 pub mod link;

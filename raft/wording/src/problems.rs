@@ -33,6 +33,12 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
             ("pauses long for backups or snapshots", "paused long for backups or snapshots", Run("check"))
         }
         AlertKind::LvmUnfiltered => ("needs an LVM filter", "needed an LVM filter", Run("check")),
+        AlertKind::NetworkNotIsolated => {
+            ("has a network without isolation", "had a network without isolation", Run("check"))
+        }
+        AlertKind::NetworkUnencrypted => {
+            ("has an unencrypted network", "had an unencrypted network", Run("check"))
+        }
         AlertKind::SignInsFailing => {
             ("cannot sign people in", "could not sign people in", Run("access sso show"))
         }

@@ -38,6 +38,29 @@ pub const TEXTS: &[(&str, &str)] = &[
         "route_node_lacks_family",
         "the VM runs on node {node}, which has no {family} address to forward the port to",
     ),
+    (
+        "route_to_node",
+        "the connection ends at the host of node {node}. Holm cannot check the host's firewall",
+    ),
+    (
+        "route_other_project",
+        "on network `{network}`, a VM reaches only the VMs of its project, and none of them has this address",
+    ),
+    (
+        "route_projects_separated",
+        "network `{network}` separates the projects of the two VMs. An administrator can connect them with `holm network set \
+         {network} --allow {allowance}`",
+    ),
+    (
+        "route_host_service",
+        "the guests of network `{network}` reach only DHCP, DNS, ping and published ports on the nodes. An administrator can \
+         open this port with `holm network set {network} --allow {allowance}`",
+    ),
+    (
+        "route_host_protocol",
+        "the guests of network `{network}` reach the nodes only with TCP, UDP and ping. For another protocol, use a `bridge` \
+         network",
+    ),
     ("route_to_gateway", "the gateway is the VM's own node"),
     (
         "route_extra_address",

@@ -84,6 +84,21 @@ pub const TEXTS: &[(&str, &str)] = &[
     ),
     ("cannot_encrypt", "the network cannot be encrypted: {cause}"),
     (
+        "isolation_of_lan",
+        "applies only to a `nat` network. The VMs of a `bridge` network are machines on the LAN, so use security groups",
+    ),
+    (
+        "problem_network_not_isolated",
+        "the guests of network `{network}` reach the services of the nodes and the VMs of other projects, and a file server \
+         trusts them like their node. Run `holm network set {network} --isolation on --project {project}`, which first lists the \
+         connections that would end",
+    ),
+    (
+        "problem_network_unencrypted",
+        "the traffic of network `{network}` passes between the nodes in plain text. Run `holm network set {network} \
+         --encryption on --project {project}`, and then restart its VMs",
+    ),
+    (
         "encrypted_networks_need_closed_cluster",
         "the cluster must stay closed while networks are encrypted: {networks}. Run `holm network set NAME --encryption off` \
          for each of them first",

@@ -48,6 +48,7 @@ pub struct Request<'a> {
     pub needs_boot_helper: bool,
     /// Whether the VM must avoid nodes that simulate. A migration has its own obstacle for them.
     pub needs_real_hypervisor: bool,
+    pub network_needs: holm_model::scheduling::NetworkNeeds,
     /// The VM's networks that only some nodes have.
     pub networks: Vec<&'a Network>,
     /// The image and the kernel that the VM boots from.
@@ -212,6 +213,7 @@ impl<'a> Request<'a> {
             image: state.images.get(&spec.image),
             needs_boot_helper: spec.kernel.is_none() && is_set(&spec.image_properties, BOOT_HELPER),
             needs_real_hypervisor: is_real(state, vm),
+            network_needs: holm_model::firewall::needs_of(state, vm),
             networks: fitness::networks_of(state, vm)
                 .filter(|it| fitness::is_partial(state, it.id))
                 .collect(),

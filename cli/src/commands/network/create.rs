@@ -30,6 +30,7 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         resolvers: typed.settings.resolvers,
         domain: typed.settings.domain,
         encrypted: typed.settings.encrypted.map(Switch::is_on),
+        allow: Some(typed.settings.allow).filter(|it| !it.is_empty()),
         force: typed.force,
     };
     let look = format!("holm network show {}", body.name);
@@ -40,7 +41,12 @@ pub async fn run(cx: &Context, typed: Create) -> Result<(), Error> {
         None => "addresses from the site's DHCP".to_owned(),
     };
     let mut sentence = format!("network {} created: {}, {addresses}", network.name, network.kind);
-    if network.subnet6.is_some() || network.encrypted || !body.resolvers.is_empty() || body.domain.is_some() {
+    if network.subnet6.is_some()
+        || network.encrypted
+        || !body.resolvers.is_empty()
+        || body.domain.is_some()
+        || body.allow.is_some()
+    {
         sentence += &format!(", {}", settings_in_words(&network));
     }
     cx.output.done(&network, &sentence)

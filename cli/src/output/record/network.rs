@@ -59,6 +59,7 @@ impl Record for Network {
             optional("Domain", self.domain.as_ref()),
             field("Resolvers", self.resolvers.join(", ")),
             field("Encrypted", if self.encrypted { "yes, between nodes" } else { "no" }),
+            optional("Isolation", isolation(self)),
             field("VMs", self.vm_count),
             field("Created", format!("{} ago ({})", now.age(&self.created_at), self.created_at)),
             field("Revision", self.revision),
@@ -79,6 +80,7 @@ pub fn settings_in_words(network: &Network) -> String {
         network.domain.as_ref().map(|domain| format!("domain {domain}")),
         Some(resolvers),
         is_nat.then(|| if network.encrypted { "encrypted" } else { "not encrypted" }.to_owned()),
+        isolation(network).map(|state| format!("isolation {state}")),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
@@ -88,6 +90,15 @@ pub fn lan_in_words(network: &Network) -> Option<String> {
     let addresses = network.range.clone().unwrap_or_else(|| subnet(network));
     let gateway = network.gateway.as_ref().map(|gateway| format!(", gateway {gateway}")).unwrap_or_default();
     Some(format!("device {}, addresses {addresses}{gateway}", device(network)?))
+}
+
+/// For example, `on, except for host:5432`.
+fn isolation(network: &Network) -> Option<String> {
+    (network.kind == NetworkKind::Nat).then(|| match (network.isolated, network.allow.as_slice()) {
+        (false, _) => "off".to_owned(),
+        (true, []) => "on".to_owned(),
+        (true, allowed) => format!("on, except for {}", allowed.join(" and ")),
+    })
 }
 
 fn subnet(network: &Network) -> String {

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::{Child, Command};
 
 use holm_harness::netns::{Network, call};
+use holm_harness::real::StandIn;
 use holm_harness::{Scratch, binary};
 use holm_testing::{DaemonSlot, PATIENCE, skip, until, until_some};
 use nix::sched::{CloneFlags, setns};
@@ -22,13 +23,15 @@ pub struct Lan {
     pub hook: Hook,
     network: Network,
     scratch: Scratch,
-    holmd: PathBuf,
+    pub holmd: PathBuf,
+    /// Without it, the guests are simulated.
+    vmm: Option<StandIn>,
     _slot: DaemonSlot,
 }
 
 impl Lan {
-    /// A cluster of the nodes `n0`, `n1` and so on, from 10.0.0.1. Node `n0` runs the pinned VM `db`.
-    pub fn start(test: &str, nodes: usize, mode: &str) -> Option<Self> {
+    /// The hosts, with the capacity for this many daemons.
+    pub fn without_nodes(test: &str, nodes: usize) -> Option<Self> {
         if let Some(why) = Network::missing() {
             skip(test, why);
             return None;
@@ -43,12 +46,18 @@ impl Lan {
         });
         let (hook, scratch) = (Hook::on(listener.join().unwrap()), Scratch::new().unwrap());
         let holmd = binary::holmd().unwrap();
-        let mut lan = Self { daemons: Default::default(), hook, network, scratch, holmd, _slot: slot };
+        let lan = Self { daemons: Default::default(), hook, network, scratch, holmd, vmm: None, _slot: slot };
         for host in 0..=ROUTER {
             fs::create_dir_all(lan.dir(host).join("dmi/id")).unwrap();
             lan.run(host, "cat /proc/sys/kernel/random/uuid > dmi/id/product_uuid");
         }
         lan.run(ROUTER, "ip address add 10.1.0.254/24 dev eth0");
+        Some(lan)
+    }
+
+    /// A cluster of the nodes `n0`, `n1` and so on, from 10.0.0.1. Node `n0` runs the pinned VM `db`.
+    pub fn start(test: &str, nodes: usize, mode: &str) -> Option<Self> {
+        let mut lan = Self::without_nodes(test, nodes)?;
         lan.add(0, &format!("init {mode}"));
         for host in 1..nodes {
             let way = match mode {
@@ -78,6 +87,23 @@ impl Lan {
         self.until(host, &format!("holm node show n{host} -o json | grep '\"up\": true'"));
     }
 
+    /// Later daemons make real networks, and run their VMs with the stand-in.
+    pub fn use_stand_in(&mut self) {
+        self.vmm = Some(StandIn::install().unwrap());
+    }
+
+    /// Replaces the host's daemon with this build. Its guests keep running.
+    pub fn upgrade(&mut self, host: usize) {
+        self.power_off(host);
+        self.holmd = binary::holmd().unwrap();
+        self.start_daemon(host, "");
+        self.until(host, "holm network list");
+    }
+
+    pub fn namespace(&self, host: usize) -> PathBuf {
+        self.network.path(host)
+    }
+
     pub fn dir(&self, host: usize) -> PathBuf {
         self.scratch.path().join(host.to_string())
     }
@@ -94,6 +120,9 @@ impl Lan {
             .env("HOLMD_HARDWARE_DIR", &dir)
             .env("HOLMD_ADDRESS_WAIT", "3s")
             .env("HOLMD_HYPERVISOR", "simulated");
+        if let Some(vmm) = &self.vmm {
+            command.env("HOLMD_HYPERVISOR", "cloud-hypervisor").env("PATH", vmm.search_path());
+        }
         command
     }
 

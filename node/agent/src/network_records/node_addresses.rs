@@ -53,9 +53,17 @@ impl NodeAddresses {
         self.peer.iter().copied().chain(self.ipv6().map(IpAddr::V6))
     }
 
+    pub fn peer_port(&self) -> Option<u16> {
+        self.peer_port
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = IpAddr> {
+        self.senders().chain(self.api.iter().copied())
+    }
+
     /// The ports for browsers, which serve the API too: `web.listen`, and `name_port` of the cluster's web name.
     pub fn web_services(&self, name_port: Option<u16>, is_here: bool) -> Vec<Service> {
-        let everywhere = |port: u16| self.senders().chain(self.api.iter().copied()).map(move |ip| (ip, port));
+        let everywhere = |port: u16| self.all().map(move |ip| (ip, port));
         let mut sockets: BTreeSet<_> = name_port.into_iter().flat_map(everywhere).collect();
         match self.web_listen {
             Some(at) if at.ip().is_unspecified() => sockets.extend(everywhere(at.port())),

@@ -3,7 +3,7 @@ use std::net::Ipv4Addr;
 use holm_model::network::NetworkSettings;
 use holm_model::node::Node;
 use holm_model::operation::{Migration, MigrationRequest, Operation, Target, Work};
-use holm_model::port::Mac;
+use holm_model::port::{Mac, Protocol};
 use holm_model::port_index::PortIndex;
 use holm_model::{OperationId, Revision, Timestamp};
 use serde_json::json;

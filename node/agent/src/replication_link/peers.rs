@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use holm_model::mirror::ReplicationFacts;
 use holm_model::replication::{Transport, transport};
-use holm_model::{NodeId, State};
+use holm_model::{NodeId, State, firewall};
 use holm_net::mesh::{self, PrivateKey};
 use holm_node_base::app::replication_links::Ends;
 use holm_wording::Worded;
@@ -57,10 +57,11 @@ impl Peers {
     }
 }
 
-/// The other nodes that can run VMs, if `me` can and any network is encrypted. All of them are peers, so that a VM that
+/// The other nodes that can run VMs, if `me` can, they are on several hosts, and any network is encrypted. All of them are peers, so that a VM that
 /// starts or migrates never waits for a handshake.
 pub fn tunnelled_nodes(state: &State, me: NodeId) -> Option<BTreeSet<NodeId>> {
-    if !state.networks.values().any(|network| network.settings.is_encrypted) {
+    if !state.networks.values().any(|network| network.settings.is_encrypted) || !firewall::spans_hosts(state)
+    {
         return None;
     }
     let mut nodes: BTreeSet<NodeId> =

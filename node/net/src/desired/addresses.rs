@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use holm_model::port::ipv6_address;
 use ipnet::{IpNet, Ipv6Net};
 
-use super::{DesiredState, Kind, Mac, Network, Port};
+use super::{DesiredState, Isolation, Kind, Mac, Network, Port};
 
 pub(crate) const LINK_LOCAL: Ipv6Net = Ipv6Net::new_assert(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 0), 64);
 
@@ -18,6 +18,10 @@ pub fn link_local(mac: Mac) -> Ipv6Addr {
 impl DesiredState {
     pub(crate) fn nat_networks(&self) -> impl Iterator<Item = &Network> {
         self.networks.iter().filter(|network| matches!(network.kind, Kind::Nat { .. }))
+    }
+
+    pub(crate) fn isolated_networks(&self) -> impl Iterator<Item = (&Network, &Isolation)> {
+        self.networks.iter().filter_map(|network| Some((network, network.isolation.as_ref()?)))
     }
 
     /// The addresses of this node's guests on `nat` networks, each with its port.

@@ -55,10 +55,15 @@ pub enum Expression {
         port: Register,
         is_ipv6: bool,
     },
-    /// Sends the packet from the IPv6 address in this register.
-    SendFromIpv6(Register),
-    /// Sends the packet from the address of the interface through which it leaves.
-    Masquerade,
+    /// Sends the packet from the IPv6 address in this register. `ports` hold the first and the last source port.
+    SendFromIpv6 {
+        address: Register,
+        ports: Option<(Register, Register)>,
+    },
+    /// Sends the packet from the address of the interface through which it leaves. A port within `ports` is kept if it is free.
+    Masquerade {
+        ports: Option<(Register, Register)>,
+    },
     /// Sends a copy of the packet to the neighbour whose address and interface index are in these registers.
     Copy {
         next_hop: Register,
@@ -151,6 +156,7 @@ pub enum Header {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Connection {
     State = 0,
+    Direction = 1,
     Status = 2,
 }
 
@@ -239,11 +245,15 @@ impl Expression {
                 let kind = new().number(1, DESTINATION).number(2, family as u32);
                 ("nat", kind.number(3, address.number()).number(5, port.number()))
             }
-            Self::SendFromIpv6(address) => {
+            Self::SendFromIpv6 { address, ports } => {
                 const SOURCE: u32 = 0;
-                ("nat", new().number(1, SOURCE).number(2, Family::Ipv6 as u32).number(3, address.number()))
+                let kind = new().number(1, SOURCE).number(2, Family::Ipv6 as u32);
+                ("nat", with_ports(kind.number(3, address.number()), 5, *ports))
             }
-            Self::Masquerade => ("masq", new()),
+            Self::Masquerade { ports } => {
+                const HAS_PORTS: u32 = 2;
+                ("masq", with_ports(ports.map_or_else(new, |_| new().number(1, HAS_PORTS)), 2, *ports))
+            }
             Self::Copy { next_hop, interface } => {
                 ("dup", new().number(1, next_hop.number()).number(2, interface.number()))
             }
@@ -283,6 +293,13 @@ impl Expression {
         };
         new().text(1, name).nested(2, &attributes)
     }
+}
+
+/// Adds the registers of a range of ports, as the attributes `first` and `first + 1`.
+fn with_ports(to: Attributes, first: u16, ports: Option<(Register, Register)>) -> Attributes {
+    ports
+        .into_iter()
+        .fold(to, |to, (low, high)| to.number(first, low.number()).number(first + 1, high.number()))
 }
 
 impl SetChange {

@@ -32,7 +32,7 @@ pub enum Family {
 /// Values to look up, or a map of them when it has `data`.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Set {
-    pub name: &'static str,
+    pub name: String,
     pub key: Vec<Type>,
     pub data: Vec<Type>,
     pub elements: BTreeMap<Vec<u8>, Vec<u8>>,
@@ -168,7 +168,7 @@ impl Table {
                 let list = elements
                     .iter()
                     .fold(Attributes::default(), |list, (key, data)| list.nested(1, &element(key, data)));
-                add(NEW_ELEMENTS, CREATE, named().text(2, set.name).nested(3, &list).number(4, id));
+                add(NEW_ELEMENTS, CREATE, named().text(2, &set.name).nested(3, &list).number(4, id));
             }
         }
         for chain in &self.chains {
@@ -206,7 +206,7 @@ pub(super) fn element(key: &[u8], data: &[u8]) -> Attributes {
 impl Set {
     fn attributes(&self, table: Attributes, id: u32) -> Attributes {
         const MAP: u32 = 8;
-        let set = set_attributes(table.text(2, self.name), &self.key, id);
+        let set = set_attributes(table.text(2, &self.name), &self.key, id);
         if self.data.is_empty() {
             return set;
         }

@@ -6,6 +6,7 @@ use super::addresses::{SOURCE, Version, in_subnet};
 use super::matching::{
     ACCEPT, DROP, REGISTER, Rule, arrives_at, comes_through, compare, is_udp_to, leaves_through, load, rule,
 };
+use super::projects::Separation;
 use super::sources::{self, IPV4, IPV6, ether_type, ports, set, tap_and, tap_key};
 use crate::desired::{DesiredState, LINK_LOCAL};
 use crate::names::{Scope, tap_name};
@@ -28,6 +29,9 @@ pub fn frames(scope: Scope, wanted: &DesiredState) -> Table {
         set(HAIRPINS, &[Type::Interface, Type::Interface], hairpins),
         set(ANSWERED, &[Type::Interface], answered),
     ]);
+    let Separation { sets: of_projects, from_guests: mut arriving, to_guests: mut passing } =
+        Separation::of(scope, wanted);
+    sets.extend(of_projects);
     // These run before all other rules, even those for routed packets that bridges may use.
     let chain = |name, point, rules| Chain {
         name,
@@ -41,11 +45,13 @@ pub fn frames(scope: Scope, wanted: &DesiredState) -> Table {
     // Every node has a gateway with the same addresses, which serves only the guests of that node.
     let from_gateway = rule([&leaves_through(&scope.tunnels()), &is_to_group(), &DROP]);
     let to_gateway = rule([&comes_through(&scope.tunnels()), &is_to_group(), &DROP]);
+    arriving.push(rule([&comes_through(&scope.taps()), &from_guest]));
+    passing.extend([dhcp_requests, reflected_broadcasts(), to_guest.clone()]);
     let mut chains = sources::chains(scope, wanted);
     chains.extend([
         Chain { name: TO_GUEST, hook: None, rules: only_to_attached_taps() },
-        chain("arriving", HookPoint::Prerouting, vec![rule([&comes_through(&scope.taps()), &from_guest])]),
-        chain("passing", HookPoint::Forward, vec![dhcp_requests, reflected_broadcasts(), to_guest.clone()]),
+        chain("arriving", HookPoint::Prerouting, arriving),
+        chain("passing", HookPoint::Forward, passing),
         chain("to_host", HookPoint::Input, [vec![to_gateway], foreign_sources(scope, wanted)].concat()),
         chain("from_host", HookPoint::Output, vec![from_gateway, to_guest]),
     ]);

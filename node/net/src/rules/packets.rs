@@ -6,7 +6,7 @@ use super::matching::{
     leaves_at, leaves_through, rule,
 };
 use super::published::{self, LOOPBACK, is_local, is_port_of, port_key, port_set, protocol_and_port};
-use super::{HostFacts, tunnels};
+use super::{HostFacts, hosts, tunnels};
 use crate::desired::DesiredState;
 use crate::names::{BRIDGES, Scope};
 use crate::nft::expression::{Connection, Expression, Meta};
@@ -54,6 +54,8 @@ pub fn packets(scope: Scope, wanted: &DesiredState, circumstances: &HostFacts) -
             chain("relayed_frames", "filter", HookPoint::Forward, 0, tunnels::not_relayed(scope)),
         ],
     };
+    table.sets.extend(hosts::sets(scope, wanted, &circumstances.listeners));
+    table.chains.extend(hosts::chains(wanted));
     if let Some(tunnels) = &circumstances.tunnels {
         table.sets.push(tunnels.members());
         table.chains.push(chain("tunnels", "filter", HookPoint::Input, 0, tunnels.rules()));
@@ -66,7 +68,7 @@ fn sets(wanted: &DesiredState, circumstances: &HostFacts) -> Vec<Set> {
     let own = wanted.services.iter().filter(|service| service.is_here);
     let elements = own.map(|service| (port_key(service.protocol, service.port), Vec::new())).collect();
     let key = vec![Type::Protocol, Type::Port];
-    let mut sets = vec![Set { name: OWN_SERVICES, key, data: Vec::new(), elements }];
+    let mut sets = vec![Set { name: OWN_SERVICES.into(), key, data: Vec::new(), elements }];
     for version in Version::used_by(wanted) {
         let ports = wanted.services.iter().map(|service| (service.node, service.protocol, service.port));
         sets.push(port_set(services(version), version, ports));
@@ -100,8 +102,9 @@ fn input(scope: Scope) -> Vec<Rule> {
 
 /// Gives packets a source address to which the answer can return.
 fn translate(scope: Scope, wanted: &DesiredState) -> Vec<Rule> {
-    let masquerade = [Expression::Masquerade];
-    let mut rules: Vec<Rule> = Version::used_by(wanted).flat_map(published::translate_to_node).collect();
+    let masquerade = [Expression::Masquerade { ports: None }];
+    let mut rules = hosts::translate(wanted, &outwards());
+    rules.extend(Version::used_by(wanted).flat_map(published::translate_to_node));
     let from_loopback = in_subnet(SOURCE, LOOPBACK, true);
     rules.push(rule([&leaves_through(&scope.bridges()), &is_ipv4(), &from_loopback, &masquerade]));
     for network in wanted.nat_networks() {

@@ -35,6 +35,11 @@ fn names(version: Version) -> Names {
     Names { here, to_node, at_node, gateways }
 }
 
+/// The set with the addresses of this host's gateways.
+pub fn gateways(version: Version) -> &'static str {
+    names(version).gateways
+}
+
 /// The key that [`protocol_and_port`] loads.
 pub fn port_key(protocol: Protocol, port: u16) -> Vec<u8> {
     joined([&[protocol.number()], &port.to_be_bytes()])
@@ -54,7 +59,7 @@ pub fn port_set(
     let ports = ports.filter(|(ip, ..)| Version::of(*ip) == version);
     let keys = ports.map(|(ip, protocol, port)| joined([&octets(ip), &port_key(protocol, port)]));
     let key = vec![version.kind(), Type::Protocol, Type::Port];
-    Set { name, key, data: Vec::new(), elements: keys.map(|key| (key, Vec::new())).collect() }
+    Set { name: name.into(), key, data: Vec::new(), elements: keys.map(|key| (key, Vec::new())).collect() }
 }
 
 /// Whether a set has the destination's address, protocol and port.
@@ -83,13 +88,13 @@ pub fn sets(wanted: &DesiredState, listeners: &Listeners, version: Version) -> V
         .collect();
     let far = wanted.published_elsewhere.iter();
     let far: Vec<_> = far.map(|far| ((far.protocol, far.node_port), far.node, far.node_port)).collect();
-    let map = |name, ports: &[((Protocol, u16), IpAddr, u16)], taken: &BTreeSet<(Protocol, u16)>| {
+    let map = |name: &str, ports: &[((Protocol, u16), IpAddr, u16)], taken: &BTreeSet<(Protocol, u16)>| {
         let free = ports.iter().filter(|(port, ip, _)| Version::of(*ip) == version && !taken.contains(port));
         let elements = free.map(|((protocol, port), ip, to)| {
             (port_key(*protocol, *port), joined([&octets(*ip), &to.to_be_bytes()]))
         });
         let (key, data) = (vec![Type::Protocol, Type::Port], vec![version.kind(), Type::Port]);
-        Set { name, key, data, elements: elements.collect() }
+        Set { name: name.into(), key, data, elements: elements.collect() }
     };
     let at_node = far.iter().filter(|(port, ..)| !listeners.outside.contains(port));
     let gateways = wanted.gateway_addresses().into_iter().filter(|ip| Version::of(*ip) == version);
@@ -102,7 +107,7 @@ pub fn sets(wanted: &DesiredState, listeners: &Listeners, version: Version) -> V
             version,
             at_node.map(|((protocol, port), node, _)| (*node, *protocol, *port)),
         ),
-        Set { name: names.gateways, key: vec![version.kind()], data: Vec::new(), elements: gateways },
+        Set { name: names.gateways.into(), key: vec![version.kind()], data: Vec::new(), elements: gateways },
     ];
     sets.push(match version {
         Version::V4 => map(ON_LOOPBACK, &here, &listeners.loopback),
@@ -114,7 +119,7 @@ pub fn sets(wanted: &DesiredState, listeners: &Listeners, version: Version) -> V
 fn own_address(address: Option<Ipv6Addr>) -> Set {
     let element = |protocol: Protocol| Some((vec![protocol.number()], address?.octets().to_vec()));
     let elements = [Protocol::Tcp, Protocol::Udp].into_iter().filter_map(element).collect();
-    Set { name: OWN_ADDRESS, key: vec![Type::Protocol], data: vec![Type::Ipv6], elements }
+    Set { name: OWN_ADDRESS.into(), key: vec![Type::Protocol], data: vec![Type::Ipv6], elements }
 }
 
 /// Translates the destination of packets for a published port at any address of this host.
@@ -148,12 +153,15 @@ pub fn redirect(version: Version) -> Vec<Rule> {
 /// Makes the replies from another node return through this one.
 pub fn translate_to_node(version: Version) -> Vec<Rule> {
     let to_node = rule([&version.matches(), &is_published(), &is_port_of(names(version).at_node, version)]);
-    // The kernel could choose a temporary IPv6 address, by which the other node would not recognise this one.
-    let from_own_address = [
+    let preferred = (version == Version::V6).then(|| rule([&to_node, &from_own_address(None)]));
+    preferred.into_iter().chain([rule([&to_node, &[Expression::Masquerade { ports: None }]])]).collect()
+}
+
+/// The kernel could choose a temporary IPv6 address, by which the other node would not recognise this one.
+pub fn from_own_address(ports: Option<(Register, Register)>) -> [Expression; 3] {
+    [
         Expression::Meta { key: Meta::Protocol, to: REGISTER },
         Expression::Lookup { set: OWN_ADDRESS, from: REGISTER, is_map: true },
-        Expression::SendFromIpv6(REGISTER),
-    ];
-    let preferred = (version == Version::V6).then(|| rule([&to_node, &from_own_address]));
-    preferred.into_iter().chain([rule([&to_node, &[Expression::Masquerade]])]).collect()
+        Expression::SendFromIpv6 { address: REGISTER, ports },
+    ]
 }

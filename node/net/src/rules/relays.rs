@@ -28,7 +28,12 @@ const ACK: u8 = 0x10;
 
 /// The table of relays for one IP version. There is none unless a guest has migrated or is about to arrive.
 pub fn table(scope: Scope, wanted: &DesiredState, version: Version) -> Option<Table> {
-    let set = |name, data| Set { name, key: vec![Type::Mac, version.kind()], data, elements: [].into() };
+    let set = |name: &str, data| Set {
+        name: name.into(),
+        key: vec![Type::Mac, version.kind()],
+        data,
+        elements: [].into(),
+    };
     let (mut next_node, mut replies) = (set(NEXT_NODE, vec![version.kind()]), set(REPLIES, Vec::new()));
     for network in &wanted.networks {
         for relay in &network.relays {

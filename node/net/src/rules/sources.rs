@@ -47,7 +47,7 @@ const ARP_SENDER_MAC: Field = (Header::Network, 8, 6);
 const ARP_SENDER_IP: Field = (Header::Network, 14, 4);
 
 /// Sets of the table of frames.
-const MACS: &str = "macs";
+pub const MACS: &str = "macs";
 const ADDRESSES: &str = "addresses";
 const ANY_ADDRESS: &str = "any_address";
 const ON_LAN: &str = "on_lan";
@@ -69,9 +69,9 @@ pub fn tap_key(scope: Scope, port: &Port) -> Vec<u8> {
     interface(&tap_name(scope, port.vm, port.index)).to_vec()
 }
 
-pub fn set(name: &'static str, key: &[Type], elements: impl Iterator<Item = Vec<u8>>) -> Set {
+pub fn set(name: impl Into<String>, key: &[Type], elements: impl Iterator<Item = Vec<u8>>) -> Set {
     Set {
-        name,
+        name: name.into(),
         key: key.to_vec(),
         data: Vec::new(),
         elements: elements.map(|key| (key, Vec::new())).collect(),
@@ -79,7 +79,7 @@ pub fn set(name: &'static str, key: &[Type], elements: impl Iterator<Item = Vec<
 }
 
 pub fn sets(scope: Scope, wanted: &DesiredState) -> Vec<Set> {
-    let taps = |name, holds: &dyn Fn(&Network, &Port) -> bool| {
+    let taps = |name: &str, holds: &dyn Fn(&Network, &Port) -> bool| {
         let held = ports(wanted).filter(|(network, port)| holds(network, port));
         set(name, &[Type::Interface], held.map(|(_, port)| tap_key(scope, port)))
     };

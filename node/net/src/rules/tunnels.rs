@@ -61,7 +61,7 @@ impl Tunnels {
             IpAddr::V6(ip) => ip.octets().to_vec(),
         };
         Set {
-            name: MEMBERS,
+            name: MEMBERS.into(),
             key: vec![if self.is_ipv4 { Type::Ipv4 } else { Type::Ipv6 }],
             data: Vec::new(),
             elements: self.senders.iter().map(|ip| (octets(ip), Vec::new())).collect(),

@@ -50,9 +50,7 @@ pub async fn remove_subnet(app: &App, intent: &Intent, name: &str) -> Result<Acc
     perform(&app.raft, intent, Basis::of(Kind::Network, name), |state| {
         let id = super::find(state, &intent.project, name)?;
         let Network { name, settings, .. } = &state.networks[&id];
-        let is_encrypted_on_request =
-            settings.is_encrypted && super::settings::encrypts_by_default(state, name) != Ok(true);
-        if is_encrypted_on_request || settings.domain.is_some() {
+        if settings.is_encrypted && settings.is_encryption_chosen || settings.domain.is_some() {
             let cause =
                 format!("network `{name}` would lose its encryption or its search domain with its subnet");
             return Err(Failure::new(Code::WrongState, cause).hint("delete the whole network instead"));

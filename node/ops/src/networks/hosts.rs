@@ -9,6 +9,7 @@ use holm_model::node::Node;
 use holm_net::managers::Managers;
 use holm_node_base::app::App;
 use holm_node_base::peer;
+use serde::de::DeserializeOwned;
 
 use crate::{Caller, Failure, Result, run_blocking};
 
@@ -32,18 +33,27 @@ async fn fetch(app: &App, node: &Node) -> std::result::Result<Vec<HostInterface>
     if node.id == app.raft.node_id() {
         return own().await.map_err(|failure| failure.detail);
     }
+    Ok(read::<HostInterfaces>(app, node, "interfaces").await?.items)
+}
+
+/// Reads `/v1/nodes/{node}/{part}` from that node.
+pub(super) async fn read<T: DeserializeOwned>(
+    app: &App,
+    node: &Node,
+    part: &str,
+) -> std::result::Result<T, String> {
     // A node that has just joined counts as down until its first report.
     if !node.up && node.report.is_some() {
         return Err("the node is down".to_owned());
     }
-    let path = format!("/v1/nodes/{}/interfaces", node.id);
+    let path = format!("/v1/nodes/{}/{part}", node.id);
     let headers = [
         (holm::FORWARDED_BY, app.raft.node_id().0.into()),
         (holm::CALLER, Caller::root().encode().parse().expect("the name of root is ASCII")),
     ];
-    let answer = peer::read_json::<HostInterfaces>(app.raft.trust(), node.id, &node.api_addr, &path, headers);
+    let answer = peer::read_json::<T>(app.raft.trust(), node.id, &node.api_addr, &path, headers);
     match tokio::time::timeout(RESPONSE_TIMEOUT, answer).await {
-        Ok(answer) => answer.map(|list| list.items).map_err(|error| error.to_string()),
+        Ok(answer) => answer.map_err(|error| error.to_string()),
         Err(_) => Err("the node did not respond in time".to_owned()),
     }
 }

@@ -1,13 +1,11 @@
-//! Computes the settings of a network from a request: IPv6, resolvers, the search domain and encryption. Pure.
+//! Computes the settings of a network from a request: IPv6, resolvers, the search domain, encryption and isolation. Pure.
 
 use std::net::{IpAddr, Ipv6Addr};
 
 use holm_api::PatchNetwork;
-use holm_model::access::AccessMode;
 use holm_model::network::{Network, NetworkKind, NetworkLabels, NetworkSettings};
 use holm_model::version::Feature;
-use holm_model::{NetworkId, State as Model, firewall, limits};
-use holm_wording::Worded;
+use holm_model::{NetworkId, State as Model, limits};
 use ipnet::Ipv6Net;
 use sha2::{Digest, Sha256};
 
@@ -46,28 +44,15 @@ pub fn changed(
         resolvers,
         domain,
         is_encrypted: body.encrypted.unwrap_or(present.is_encrypted),
+        // A choice must not raise the cluster's version.
+        is_encryption_chosen: present.is_encryption_chosen
+            || body.encrypted.is_some() && state.supports(Feature::SafeNetworks),
+        is_isolated: body.isolated.unwrap_or(present.is_isolated),
+        allowed: super::allowances::changed(state, &present.allowed, body)?,
         labels: NetworkLabels {
             subnet6: subnet6.and(present.labels.subnet6.clone()),
             ..present.labels.clone()
         },
-    })
-}
-
-/// Whether a new `nat` network is encrypted if the request does not say. The error is a warning that it should be, but
-/// cannot.
-pub fn encrypts_by_default(state: &Model, name: &str) -> std::result::Result<bool, String> {
-    if state.access.mode != AccessMode::Closed {
-        return Ok(false);
-    }
-    let obstacle = match state.supports(Feature::NetworkSettings) {
-        true => firewall::check_mesh(state).err().map(|cause| cause.worded()),
-        false => Some("the cluster has not been upgraded with `holm cluster upgrade`".to_owned()),
-    };
-    obstacle.map_or(Ok(true), |cause| {
-        Err(format!(
-            "the network is not encrypted between nodes: {cause}. After you have fixed that, run `holm network set \
-             {name} --encryption on`"
-        ))
     })
 }
 

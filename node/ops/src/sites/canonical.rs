@@ -83,6 +83,7 @@ fn network(state: &State, it: &mut CreateNetwork) -> Result<()> {
         subnet6: it.subnet6.clone(),
         resolvers: Some(it.resolvers.clone()),
         domain: it.domain.clone(),
+        allow: it.allow.clone().unwrap_or_default(),
         ..Default::default()
     };
     let kind = request::kind(it)?;
@@ -102,6 +103,7 @@ fn network(state: &State, it: &mut CreateNetwork) -> Result<()> {
         subnet: kind.and(spelled.subnet.clone()),
         ipv6: it.ipv6 || spelled.ipv6,
         encrypted: it.encrypted,
+        allow: it.allow.as_ref().and(spelled.allow.clone()),
         force: it.force,
         ..spelled
     };

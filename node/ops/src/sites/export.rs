@@ -92,7 +92,13 @@ impl Export<'_> {
         match &mut record {
             Record::Config(it) => return self.without_secrets(key, it.clone(), is_owned),
             Record::Image(it) => self.omitted.add(Omission::ImageSources, &it.name),
-            Record::Network(it) if it.kind == holm_api::NetworkKind::Bridge => it.encrypted = None,
+            // A file that states the default of an open cluster would turn the encryption off in a closed one.
+            Record::Network(it) => {
+                let network = self.state.find_network(self.project, &it.name);
+                let is_chosen = network.is_some_and(|it| it.is_nat() && it.settings.is_encryption_chosen);
+                it.encrypted = it.encrypted.filter(|_| is_chosen);
+                it.allow.take_if(|allowed| allowed.is_empty());
+            }
             Record::Vm(it) => self.vm(&mut it.request),
             _ => {}
         }

@@ -119,6 +119,7 @@ pub fn network(it: &Network) -> CreateNetwork {
         resolvers: it.settings.resolvers.iter().map(ToString::to_string).collect(),
         domain: it.settings.domain.clone(),
         encrypted: Some(it.settings.is_encrypted),
+        allow: Some(it.settings.allowed.iter().map(ToString::to_string).collect()),
         force: false,
     }
 }

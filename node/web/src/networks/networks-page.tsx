@@ -59,6 +59,7 @@ export function NetworksPage(): VNode {
                 { title: 'Gateway', cell: (network) => <span class="mono">{network.gateway}</span> },
                 { title: 'Domain', cell: (network) => network.domain },
                 { title: 'Encrypted', cell: (network) => (network.encrypted ? 'Yes' : 'No') },
+                { title: 'Isolated', cell: (network) => (network.isolated ? 'Yes' : 'No') },
                 { title: 'VMs', cell: (network) => number(network.vm_count) },
                 canChange && {
                   title: '',

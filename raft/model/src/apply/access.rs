@@ -147,7 +147,7 @@ impl Cx<'_> {
                 return Err(wrong_state(codes::no_authority()));
             }
         }
-        self.check_no_network_is_encrypted()?;
+        self.check_no_encryption_is_chosen()?;
         let needs_authority = |rotation: &Rotation| rotation.needs_authority;
         if self.state.access.rotation.as_ref().is_some_and(needs_authority)
             && self.supports(Feature::KeyRotation)
@@ -158,6 +158,9 @@ impl Cx<'_> {
         self.state.access.mode = c.mode;
         // An open cluster relies on no keys.
         self.state.access.rotation = None;
+        if self.supports(Feature::SafeNetworks) {
+            self.follow_access_mode();
+        }
         self.cluster_event("access-changed", codes::access_changed(&before, &c.mode.as_str()));
         Ok(Outcome::Nothing)
     }

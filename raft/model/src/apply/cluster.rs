@@ -57,6 +57,7 @@ impl Cx<'_> {
             if before < 11 && c.to >= 11 {
                 self.record_existing_extents();
                 self.record_existing_left_disks();
+                self.secure_existing_networks();
                 Vec::from_iter(self.state.volumes.keys().copied())
                     .into_iter()
                     .for_each(|id| self.separate_series(id));

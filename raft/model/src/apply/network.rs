@@ -6,7 +6,9 @@ use ipnet::Ipv4Net;
 
 use crate::apply::context::{Cx, check_expected, invalid, not_found};
 use crate::command::{CreateNetwork, DeleteNetwork};
-use crate::records::network::{Addresses, Bridge, DEFAULT_NETWORK, DEFAULT_SUBNET, Network, NetworkKind};
+use crate::records::network::{
+    Addresses, Bridge, DEFAULT_NETWORK, DEFAULT_SUBNET, Network, NetworkKind, NetworkSettings,
+};
 use crate::records::project::DEFAULT;
 use crate::values::id::NetworkId;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -27,7 +29,10 @@ impl Cx<'_> {
             name: DEFAULT_NETWORK.to_owned(),
             kind: NetworkKind::Nat { subnet: DEFAULT_SUBNET },
             number: 1,
-            settings: Default::default(),
+            settings: NetworkSettings {
+                is_isolated: self.supports(Feature::SafeNetworks),
+                ..Default::default()
+            },
             last_given: None,
             outdated_leases: Default::default(),
             created_at: self.at,
@@ -50,13 +55,14 @@ impl Cx<'_> {
         let Some(number) = (1..=limits::NETWORKS_MAX).find(|number| !taken(number)) else {
             return Err(Reason::Limit { message: codes::too_many_networks(&limits::NETWORKS_MAX) });
         };
+        let is_isolated = matches!(c.kind, NetworkKind::Nat { .. }) && self.supports(Feature::SafeNetworks);
         let network = Network {
             id: c.id,
             project: self.actor.project.clone(),
             name: c.name.clone(),
             kind: c.kind.clone(),
             number,
-            settings: c.settings.clone(),
+            settings: NetworkSettings { is_isolated, ..c.settings.clone() },
             last_given: None,
             outdated_leases: Default::default(),
             created_at: self.at,

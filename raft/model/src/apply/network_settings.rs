@@ -10,8 +10,9 @@ use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state}
 use crate::apply::empty_network::check_labels;
 use crate::command::UpdateNetwork;
 use crate::records::network::{Network, NetworkKind, NetworkSettings};
+use crate::records::vm::Vm;
 use crate::rules::firewall;
-use crate::values::id::{NetworkId, VmId};
+use crate::values::id::NetworkId;
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::{codes, limits};
 
@@ -33,25 +34,19 @@ impl Cx<'_> {
         self.event(Kind::Network, c.id, &network.name, "updated", "");
         self.state.networks.insert(c.id, network);
         self.renumber(c.id, addresses.unwrap_or_default())?;
-        let users: Vec<VmId> = self.state.users_of_network(c.id).map(|vm| vm.id).collect();
-        for id in users {
-            let (mut vm, needs) = (self.vm(id)?, self.state.network_needs(self.state.ports_of(id)));
+        self.update_network_needs(c.id);
+        Ok(Outcome::Network(c.id))
+    }
+
+    /// Updates the scheduling needs of the VMs on a network.
+    pub(super) fn update_network_needs(&mut self, network: NetworkId) {
+        let users: Vec<Vm> = self.state.users_of_network(network).cloned().collect();
+        for mut vm in users {
+            let needs = self.state.network_needs(self.state.ports_of(vm.id));
             if vm.spec.scheduling.network_needs != needs {
                 vm.spec.scheduling.network_needs = needs;
                 self.put_vm(vm);
             }
-        }
-        Ok(Outcome::Network(c.id))
-    }
-
-    /// An open cluster has no keys for WireGuard, and encryption must never end without a request.
-    pub(super) fn check_no_network_is_encrypted(&self) -> Result<(), Reason> {
-        let encrypted = self.state.networks.values().filter(|network| network.settings.is_encrypted);
-        let names: Vec<&str> = encrypted.map(|network| network.name.as_str()).take(10).collect();
-        if names.is_empty() {
-            Ok(())
-        } else {
-            Err(wrong_state(codes::encrypted_networks_need_closed_cluster(&names)))
         }
     }
 
@@ -62,6 +57,7 @@ impl Cx<'_> {
         settings: &NetworkSettings,
     ) -> Result<(), Reason> {
         check_labels(&settings.labels)?;
+        self.check_isolation(kind, settings)?;
         if let NetworkKind::Bridge(bridge) = kind {
             if settings.subnet6.is_some() {
                 return Err(invalid("ipv6", codes::ipv6_of_lan()));
@@ -87,7 +83,8 @@ impl Cx<'_> {
         }
         let was_encrypted = before.is_some_and(|before| before.is_encrypted);
         if settings.is_encrypted && !was_encrypted {
-            firewall::check_mesh(self.state).map_err(|cause| wrong_state(codes::cannot_encrypt(&cause)))?;
+            firewall::check_mesh(self.state, before.is_none())
+                .map_err(|cause| wrong_state(codes::cannot_encrypt(&cause)))?;
         }
         Ok(())
     }

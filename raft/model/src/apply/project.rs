@@ -66,6 +66,7 @@ impl Cx<'_> {
         self.disown_trash_of(&name);
         self.forget_downloads_of(&name);
         self.forget_sites_of(&name);
+        self.forget_allowances_of(&name);
         self.event(Kind::Project, c.id, &name, "deleted", "");
         Ok(Outcome::Project(c.id))
     }

@@ -1,7 +1,7 @@
 //! The facts about a node that decide whether a running guest can migrate to it.
 
 use std::collections::BTreeSet;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
@@ -30,6 +30,9 @@ pub struct MigrationFacts {
     /// An address at which other nodes reach this one over IPv6, for published ports.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ipv6_address: Option<Ipv6Addr>,
+    /// The routable addresses of the host, from which the other nodes keep their guests away.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub addresses: BTreeSet<IpAddr>,
 }
 
 /// A register of the x86 instruction `CPUID` in which each bit is a feature.

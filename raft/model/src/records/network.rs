@@ -1,12 +1,13 @@
 //! Networks for VMs. The record says what a network is and which addresses it has; each node sets up its own part of
 //! it. Addresses and MACs are given out in apply, so that no two VMs ever share one (see [`crate::records::port`]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::{Ipv4Net, Ipv6Net};
 use serde::{Deserialize, Serialize};
 
+use crate::records::allowance::Allowance;
 use crate::records::port::{Mac, ipv6_address};
 use crate::records::project::DEFAULT;
 use crate::values::defaults::is_default;
@@ -80,6 +81,14 @@ pub struct NetworkSettings {
     pub is_encrypted: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub labels: NetworkLabels,
+    /// Whether a user has set `is_encrypted`. Otherwise it follows the cluster's access mode.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_encryption_chosen: bool,
+    /// Whether the guests of a `nat` network are kept from the nodes, from other projects and from low source ports.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_isolated: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed: BTreeSet<Allowance>,
 }
 
 /// Texts about a network and its subnets. Nodes and guests never see them.
@@ -146,7 +155,18 @@ pub struct Addresses {
     pub last: Ipv4Addr,
 }
 
+impl NetworkSettings {
+    /// Whether a field of [`Feature::SafeNetworks`](crate::values::version::Feature::SafeNetworks) is set.
+    pub(crate) fn has_safety_fields(&self) -> bool {
+        self.is_encryption_chosen || self.is_isolated || !self.allowed.is_empty()
+    }
+}
+
 impl Network {
+    pub fn is_nat(&self) -> bool {
+        matches!(self.kind, NetworkKind::Nat { .. })
+    }
+
     /// Whether VMs of `project` may be on the network: networks of `default` are open to all.
     pub fn is_usable_by(&self, project: &str) -> bool {
         self.project == project || self.project == DEFAULT
@@ -189,8 +209,7 @@ impl Network {
     /// The domain of the guests' names. That of a `nat` network is `NAME.internal` unless another one is set.
     pub fn domain(&self) -> Option<String> {
         let label = self.name.to_ascii_lowercase().replace(['_', '.'], "-");
-        let is_nat = matches!(self.kind, NetworkKind::Nat { .. });
-        let default = is_nat.then(|| format!("{}.internal", label.trim_end_matches('-')));
+        let default = self.is_nat().then(|| format!("{}.internal", label.trim_end_matches('-')));
         self.settings.domain.clone().or(default)
     }
 

@@ -118,4 +118,6 @@ kinds! {
     VmUsbUnavailable: "vm-usb-unavailable", Critical, "vms", Usb;
     VmLongPause: "vm-long-pause", Warning, "backups", Pauses;
     TrashEvicted: "trash-evicted", Warning, "disks", KeptTrash;
+    NetworkNotIsolated: "network-not-isolated", Warning, "access", SafeNetworks;
+    NetworkUnencrypted: "network-unencrypted", Warning, "access", SafeNetworks;
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod cells;
+mod networks;
 mod nodes;
 mod readiness;
 mod recovery;
@@ -104,6 +105,8 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::SecurityUpdatesDue => &[Rule::Node(updates::due)],
         Kind::UpdatesUnknown => &[Rule::Node(updates::unknown)],
         Kind::LvmUnfiltered => &[Rule::Node(nodes::lvm_unfiltered)],
+        Kind::NetworkNotIsolated => &[Rule::Cluster(networks::not_isolated)],
+        Kind::NetworkUnencrypted => &[Rule::Cluster(networks::unencrypted)],
         Kind::SignInsFailing => &[Rule::Cluster(access::failing_sign_ins)],
         Kind::AuditExportFailing => &[Rule::Cluster(access::failing_export)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],

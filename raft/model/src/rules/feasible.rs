@@ -321,7 +321,7 @@ pub fn feasible(state: &State, node: &Node, vm: &Vm) -> Result<(), (&'static str
         required.check(node.id).map_err(|refusal| ("RequestedNode", refusal))?;
     }
     replication::check_node(state, vm, node).map_err(|refusal| ("Replication", refusal))?;
-    firewall::check_node(vm, node).map_err(|refusal| ("Networks", refusal))?;
+    firewall::check_node(firewall::needs_of(state, vm), node).map_err(|refusal| ("Networks", refusal))?;
     not_excluded(node, vm).map_err(|refusal| ("Excluded", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;

@@ -1,7 +1,7 @@
 //! The security rules that one node must enforce, and the conditions under which nodes can protect traffic.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
@@ -10,12 +10,15 @@ use crate::records::access::AccessMode;
 use crate::records::network::NetworkKind;
 use crate::records::node::Node;
 use crate::records::port::{Mac, Port, Publish};
+use crate::records::scheduling::NetworkNeeds;
 use crate::records::security_group::{Remote, Rule};
 use crate::records::vm::Vm;
+use crate::rules::hypervisors::simulates;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::{NodeId, SecurityGroupId};
 use crate::values::message::Message;
+use crate::values::version::Feature;
 
 /// The part of the security groups that one node needs, as plain data.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,9 +115,28 @@ pub fn can_filter(node: &Node) -> bool {
     node.migration_facts().is_none_or(|facts| !facts.lacks_filtering)
 }
 
-/// `Networks`: a VM runs only on a node that can enforce its security groups and encrypt its networks.
-pub fn check_node(vm: &Vm, node: &Node) -> Result<(), Message> {
+/// The features that a node needs for the VM's interfaces.
+pub fn needs_of(state: &State, vm: &Vm) -> NetworkNeeds {
     let needs = vm.spec.scheduling.network_needs;
+    NetworkNeeds { encryption: needs.encryption && needs_mesh(state), ..needs }
+}
+
+/// Whether real guests can run on two hosts, so that their frames can cross a cable.
+pub fn spans_hosts(state: &State) -> bool {
+    let nodes = state.nodes.values().filter(|node| !node.witness && !simulates(node));
+    let mut hosts = nodes.map(|node| match node.peer_addr.parse::<SocketAddr>() {
+        Ok(address) if address.ip().is_loopback() => "",
+        _ => node.peer_addr.rsplit_once(':').map_or(&*node.peer_addr, |(host, _)| host),
+    });
+    hosts.next().is_some_and(|first| hosts.any(|host| host != first))
+}
+
+fn needs_mesh(state: &State) -> bool {
+    !state.supports(Feature::SafeNetworks) || spans_hosts(state)
+}
+
+/// `Networks`: a VM runs only on a node that can enforce its security groups and encrypt its networks.
+pub fn check_node(needs: NetworkNeeds, node: &Node) -> Result<(), Message> {
     if needs.security_groups && !can_filter(node) {
         return Err(codes::node_cannot_filter());
     }
@@ -122,12 +144,26 @@ pub fn check_node(vm: &Vm, node: &Node) -> Result<(), Message> {
     no_mesh.filter(|_| needs.encryption).map_or(Ok(()), |cause| Err(codes::node_cannot_encrypt(cause)))
 }
 
-/// Checks that every node that can run VMs can join the WireGuard mesh.
-pub fn check_mesh(state: &State) -> Result<(), Message> {
+/// Checks that a network can be encrypted. A new one has no guests to cut, so it does not wait for the keys of new nodes.
+pub fn check_mesh(state: &State, is_new: bool) -> Result<(), Message> {
     if state.access.mode != AccessMode::Closed {
         return Err(codes::mesh_needs_closed_cluster());
     }
-    state.nodes.values().filter(|node| !node.witness).try_for_each(check_mesh_of)
+    if is_new && state.supports(Feature::SafeNetworks) {
+        return check_no_mesh_is_missing(state);
+    }
+    mesh_nodes(state).try_for_each(check_mesh_of)
+}
+
+/// Checks that no node which needs WireGuard has reported that it cannot use it.
+pub fn check_no_mesh_is_missing(state: &State) -> Result<(), Message> {
+    let lacks_it = |node: &&Node| node.replication_facts().is_some_and(|facts| facts.no_mesh.is_some());
+    mesh_nodes(state).filter(lacks_it).try_for_each(check_mesh_of)
+}
+
+fn mesh_nodes(state: &State) -> impl Iterator<Item = &Node> {
+    let is_needed = needs_mesh(state);
+    state.nodes.values().filter(move |node| is_needed && !node.witness)
 }
 
 /// Checks that the node can join the WireGuard mesh.

@@ -97,7 +97,7 @@ pub fn check_destination(state: &State, vm: &Vm, node: &Node) -> Result<(), (&'s
         return Err(("Orphans", describe_orphan(state, node.id, orphan)));
     }
     check_migration(state, vm, node.id).map_err(|refusal| ("Replication", refusal))?;
-    firewall::check_node(vm, node).map_err(|refusal| ("Networks", refusal))?;
+    firewall::check_node(firewall::needs_of(state, vm), node).map_err(|refusal| ("Networks", refusal))?;
     if let Some((group, members)) = group_members(state, node.id, vm) {
         server_group(group, members).map_err(|refusal| ("ServerGroup", refusal))?;
     }

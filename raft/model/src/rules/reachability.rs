@@ -6,7 +6,7 @@ mod filtering;
 mod route;
 mod steps;
 
-pub use self::route::addresses_of;
+pub use self::route::{addresses_of, has_address};
 pub use self::steps::{Endpoint, Explanation, Question, Stage, Step, Verdict};
 use crate::records::port::Port;
 use crate::records::security_group::Direction;

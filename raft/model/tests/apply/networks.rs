@@ -1,6 +1,7 @@
 //! Addresses, MACs and published ports belong to one VM each, from its creation to its end; a disk is large enough for
 //! its image; a guest's secrets appear nowhere else.
 
+mod defaults;
 mod lan_addresses;
 mod security_groups;
 

@@ -18,6 +18,7 @@ mod history;
 mod host_updates;
 mod identities;
 mod iso;
+mod isolation;
 mod jobs;
 mod limits;
 mod members;

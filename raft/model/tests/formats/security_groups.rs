@@ -40,7 +40,7 @@ fn settings(is_encrypted: bool) -> NetworkSettings {
         resolvers: vec!["192.0.2.53".parse().unwrap(), "2001:db8::53".parse().unwrap()],
         domain: Some("shop.example".into()),
         is_encrypted,
-        labels: Default::default(),
+        ..Default::default()
     }
 }
 

@@ -29,6 +29,10 @@ pub const PORT_LIST_MAX: usize = 16;
 pub const PORT_BITS_PER_S: std::ops::RangeInclusive<u64> = 64_000..=400_000_000_000;
 /// Most resolvers of a network.
 pub const RESOLVERS_MAX: usize = 3;
+/// Most exceptions to the isolation of one network.
+pub const ALLOWANCES_MAX: usize = 256;
+/// Most addresses that a node reports for its host.
+pub const HOST_ADDRESSES_MAX: usize = 64;
 /// Most security groups of a cluster.
 pub const SECURITY_GROUPS_MAX: usize = 2_000;
 /// Most rules of one security group.

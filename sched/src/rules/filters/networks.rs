@@ -20,19 +20,19 @@ impl Filter for Networks {
     }
 
     fn applies(&self, request: &Request<'_>) -> bool {
-        request.vm.spec.scheduling.network_needs != NetworkNeeds::default() || !request.networks.is_empty()
+        request.network_needs != NetworkNeeds::default() || !request.networks.is_empty()
     }
 
     fn check(&self, request: &Request<'_>, host: &Host<'_>) -> Result<(), Refusal> {
-        firewall::check_node(request.vm, host.node)?;
+        firewall::check_node(request.network_needs, host.node)?;
         fitness::network_fault(request.networks.iter().copied(), host.node).map_or(Ok(()), Err)
     }
 
     fn fix(&self, request: &Request<'_>, host: &Host<'_>) -> String {
-        if firewall::check_node(request.vm, host.node).is_ok() {
+        if firewall::check_node(request.network_needs, host.node).is_ok() {
             return "check the network's device and its cable on the node. To see the device, run `holm network list`".to_owned();
         }
-        match request.vm.spec.scheduling.network_needs.security_groups && !firewall::can_filter(host.node) {
+        match request.network_needs.security_groups && !firewall::can_filter(host.node) {
             true => "install a kernel with the modules nf_tables and nft_ct on the node".to_owned(),
             false => {
                 "install wireguard-tools on the node, and run `holm check` if that is not enough".to_owned()

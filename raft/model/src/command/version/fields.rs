@@ -99,6 +99,10 @@ impl Needs {
             Command::ReportNode(c) => {
                 self.messages(c.report.orphans.values());
                 self.add(Feature::Migrations, c.report.migration.is_some());
+                self.add(
+                    Feature::SafeNetworks,
+                    c.report.migration.as_ref().is_some_and(|it| !it.addresses.is_empty()),
+                );
                 self.add(Feature::TwoCopies, c.report.replication.is_some());
                 self.add(Feature::ReleaseArchives, c.report.profile.is_some());
                 self.add(Feature::LanChecks, !c.report.lans.is_empty());
@@ -136,8 +140,13 @@ impl Needs {
             Command::CreateNetwork(c) => {
                 let is_unmanaged_only = matches!(&c.kind, NetworkKind::Bridge(it) if it.unmanaged_only);
                 self.add(Feature::NetworkSettings, is_unmanaged_only || !is_default(&c.settings));
+                self.add(Feature::SafeNetworks, c.settings.has_safety_fields());
             }
-            Command::UpdateNetwork(c) => self.add(Feature::LanChanges, c.lan.is_some()),
+            Command::AddSubnet(c) => self.add(Feature::SafeNetworks, c.settings.has_safety_fields()),
+            Command::UpdateNetwork(c) => {
+                self.add(Feature::LanChanges, c.lan.is_some());
+                self.add(Feature::SafeNetworks, c.settings.has_safety_fields());
+            }
             Command::CreateSecurityGroup(c) => {
                 self.add(Feature::RuleSpellings, c.rules.iter().any(|it| it.spelling.is_some()))
             }

@@ -29,6 +29,7 @@ pub fn check(state: &State, route: &Route<'_>, project: &Option<String>) -> Vec<
         && source.network.id == target.network.id
         && source.network.settings.is_encrypted
         && nodes.len() > 1
+        && firewall::spans_hosts(state)
     {
         let lacking = nodes.values().filter_map(|node| firewall::check_mesh_of(node).err());
         causes.extend(lacking.map(|cause| codes::condition_no_mesh(&source.network.name, &cause)));

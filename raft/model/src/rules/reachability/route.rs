@@ -3,19 +3,19 @@
 use std::net::{IpAddr, SocketAddr};
 
 use super::steps::{Endpoint, Question, Stage, Step, Verdict};
-use crate::records::network::{Network, NetworkKind};
+use crate::records::allowance::Allowance;
+use crate::records::network::Network;
 use crate::records::node::Node;
 use crate::records::port::{Mac, Port, Protocol};
-use crate::records::security_group::{Family, TCP, UDP};
+use crate::records::security_group::{Family, ICMP, ICMPV6, TCP, UDP};
 use crate::records::vm::Vm;
-use crate::rules::web_service::exposed_listener;
+use crate::rules::isolation::is_daemon_port;
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::id::VmId;
 use crate::values::message::Message;
 
 const DNS_PORT: u16 = 53;
-const TUNNEL_PORT: u16 = 4789;
 
 /// An interface of a VM.
 #[derive(Clone, Copy)]
@@ -48,7 +48,7 @@ pub struct Route<'a> {
 
 impl Interface<'_> {
     pub fn is_nat(&self) -> bool {
-        matches!(self.network.kind, NetworkKind::Nat { .. })
+        self.network.is_nat()
     }
 
     fn address(&self, family: Family) -> Option<IpAddr> {
@@ -101,6 +101,12 @@ pub fn addresses_of(node: &Node) -> impl Iterator<Item = IpAddr> {
     recorded.chain(node.migration_facts().and_then(|facts| facts.ipv6_address).map(IpAddr::V6))
 }
 
+/// Whether the node's host has the address, on any interface.
+pub fn has_address(node: &Node, address: IpAddr) -> bool {
+    addresses_of(node).any(|own| own == address)
+        || node.migration_facts().is_some_and(|facts| facts.addresses.contains(&address))
+}
+
 fn contains(network: &Network, address: IpAddr) -> bool {
     match address {
         IpAddr::V4(ip) => network.subnet().is_some_and(|subnet| subnet.contains(&ip)),
@@ -110,7 +116,7 @@ fn contains(network: &Network, address: IpAddr) -> bool {
 
 fn is_gateway(network: &Network, address: IpAddr) -> bool {
     let gateways = [network.gateway().map(IpAddr::V4), network.gateway6().map(IpAddr::V6)];
-    matches!(network.kind, NetworkKind::Nat { .. }) && gateways.contains(&Some(address))
+    network.is_nat() && gateways.contains(&Some(address))
 }
 
 impl<'a> Finder<'a, '_> {
@@ -204,11 +210,21 @@ impl<'a> Finder<'a, '_> {
         if source.vm.id == target.vm.id {
             return route(Verdict::Allowed, codes::route_same_vm());
         }
+        let (name, projects) = (self.name_of(source.network), [&source.vm.project, &target.vm.project]);
+        if !source.network.connects(projects[0], projects[1]) {
+            return blocked(match projects.iter().any(|project| self.is_hidden(project)) {
+                true => codes::route_other_project(&name),
+                false => codes::route_projects_separated(
+                    &name,
+                    &Allowance::projects(projects[0], projects[1]).to_string(),
+                ),
+            });
+        }
         let at = |own: Interface<'a>, peer: Interface<'a>| {
             let peer_mac = (!peer.is_nat()).then_some(peer.port.mac);
             Some(Crossing { peer_mac, ..self.crossing(own, peer.address(self.question.family)) })
         };
-        let found = route(Verdict::Allowed, codes::route_same_network(&self.name_of(source.network)));
+        let found = route(Verdict::Allowed, codes::route_same_network(&name));
         Route { leaves: at(source, target), enters: at(target, source), ..found }
     }
 
@@ -261,22 +277,14 @@ impl<'a> Finder<'a, '_> {
     fn towards_address(&self, source: Option<Interface<'a>>, from: Option<IpAddr>, to: IpAddr) -> Route<'a> {
         let Question { port, family, .. } = *self.question;
         let leaves = source.map(|source| self.crossing(source, Some(to)));
-        let listens = |node: &Node| [&node.peer_addr, &node.api_addr].map(|text| socket(text));
-        let node = self.state.nodes.values().find(|node| addresses_of(node).any(|address| address == to));
+        let node = self.state.nodes.values().find(|node| has_address(node, to));
         let is_to_gateway = source.is_some_and(|source| is_gateway(source.network, to));
         if is_to_gateway && port == DNS_PORT && self.protocol().is_some() {
             return route(Verdict::Allowed, codes::route_gateway_dns());
         }
         let own_node = || self.state.nodes.get(&source?.vm.claim.as_ref()?.node).filter(|_| is_to_gateway);
-        let is_daemon = |node: &Node| match self.protocol() {
-            Some(Protocol::Tcp) => {
-                listens(node).iter().flatten().any(|at| at.port() == port)
-                    || self.state.access.web.as_ref().is_some_and(|web| web.port == port)
-                    || exposed_listener(node).is_some_and(|at| at.port() == port)
-                    || self.state.mirrors_on(node.id).any(|(_, mirror)| mirror.port() == port)
-            }
-            Some(Protocol::Udp) => port == TUNNEL_PORT,
-            None => false,
+        let is_daemon = |node: &Node| {
+            self.protocol().is_some_and(|protocol| is_daemon_port(self.state, node, protocol, port))
         };
         if source.is_some_and(|source| source.is_nat()) && node.or_else(own_node).is_some_and(is_daemon) {
             return blocked(codes::route_daemon_port(&port));
@@ -301,8 +309,11 @@ impl<'a> Finder<'a, '_> {
             };
             return Route { leaves, enters, entry: Some(node), ..found };
         }
-        let is_nat = |network: &&Network| matches!(network.kind, NetworkKind::Nat { .. });
-        let private = self.state.networks.values().filter(is_nat).find(|network| contains(network, to));
+        let guests = source.filter(|_| node.is_some() || is_to_gateway);
+        if let Some(refusal) = guests.and_then(|source| self.refusal_by_host(source.network)) {
+            return blocked(refusal);
+        }
+        let private = self.state.networks.values().find(|network| network.is_nat() && contains(network, to));
         let found = match (source, node, private) {
             (Some(_), ..) if is_to_gateway => route(Verdict::Allowed, codes::route_to_gateway()),
             (Some(source), _, Some(network))
@@ -313,17 +324,38 @@ impl<'a> Finder<'a, '_> {
             (_, _, Some(network)) if !self.is_known(network) => {
                 return blocked(codes::route_private_network(&self.name_of(network)));
             }
+            (Some(source), _, Some(network))
+                if source.network.id == network.id
+                    && network.settings.is_isolated
+                    && self.question.project.is_some() =>
+            {
+                return blocked(codes::route_other_project(&self.name_of(network)));
+            }
             (_, _, Some(network)) => {
                 return blocked(codes::route_unused_address(&to, &self.name_of(network)));
             }
             (None, Some(node), _) => return blocked(codes::route_not_published(&node.name, &port)),
             (None, None, _) => route(Verdict::Unknown, codes::route_outside()),
+            (Some(source), Some(node), _) if source.is_nat() => {
+                route(Verdict::Allowed, codes::route_to_node(&node.name))
+            }
             (Some(source), ..) if source.is_nat() => route(Verdict::Allowed, codes::route_translated()),
             (Some(source), ..) => {
                 route(Verdict::Allowed, codes::route_through_site(&self.name_of(source.network)))
             }
         };
         Route { leaves, ..found }
+    }
+
+    /// The reason why the nodes refuse the question's protocol and port from the guests of `network`.
+    fn refusal_by_host(&self, network: &Network) -> Option<Message> {
+        let (name, is_ping) = (self.name_of(network), [ICMP, ICMPV6].contains(&self.question.protocol));
+        match self.protocol().map(|protocol| Allowance::HostService(self.question.port, protocol)) {
+            Some(needed) => {
+                (!network.permits(&needed)).then(|| codes::route_host_service(&name, &needed.to_string()))
+            }
+            None => (network.settings.is_isolated && !is_ping).then(|| codes::route_host_protocol(&name)),
+        }
     }
 
     fn is_extra(&self, network: &Network, address: IpAddr) -> bool {

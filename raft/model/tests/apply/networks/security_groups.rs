@@ -48,13 +48,17 @@ fn a_node_that_cannot_filter_gets_no_groups_and_no_rules() {
     tell(&mut state, join(&[GROUP])).unwrap();
 
     report(&mut state, 2, true);
-    assert!(firewall::check_node(&state.vms[&VM], &state.nodes[&NodeId(1)]).is_err());
+    assert!(
+        firewall::check_node(firewall::needs_of(&state, &state.vms[&VM]), &state.nodes[&NodeId(1)]).is_err()
+    );
     let rule = UpdateSecurityGroup { id: GROUP, add: vec![Rule::default()], ..Default::default() };
     let refused = tell(&mut state, Command::UpdateSecurityGroup(rule.clone())).unwrap_err();
     assert!(refused.contains("nf_tables"), "{refused}");
     assert!(tell(&mut state, group(SecurityGroupId(Uuid::from_u128(71)))).is_err());
     tell(&mut state, join(&[])).expect("the VM can still leave its group");
-    assert!(firewall::check_node(&state.vms[&VM], &state.nodes[&NodeId(1)]).is_ok());
+    assert!(
+        firewall::check_node(firewall::needs_of(&state, &state.vms[&VM]), &state.nodes[&NodeId(1)]).is_ok()
+    );
     let refused = tell(&mut state, join(&[GROUP])).unwrap_err();
     assert!(refused.contains("node n1 cannot enforce the security groups of VM `vm1`"), "{refused}");
 
@@ -102,10 +106,13 @@ fn an_encrypted_network_keeps_the_cluster_closed_and_its_vms_on_nodes_with_wireg
     assert!(tell(&mut state, open.clone()).unwrap_err().contains("--encryption off"));
 
     report_mesh(&mut state, 3, Some("wg is missing"));
-    let refusal = firewall::check_node(&state.vms[&VM], &state.nodes[&NodeId(1)]).unwrap_err();
+    let refusal = firewall::check_node(firewall::needs_of(&state, &state.vms[&VM]), &state.nodes[&NodeId(1)])
+        .unwrap_err();
     assert!(refusal.worded().contains("wg is missing"));
     tell(&mut state, encrypt(false)).unwrap();
-    assert!(firewall::check_node(&state.vms[&VM], &state.nodes[&NodeId(1)]).is_ok());
+    assert!(
+        firewall::check_node(firewall::needs_of(&state, &state.vms[&VM]), &state.nodes[&NodeId(1)]).is_ok()
+    );
     tell(&mut state, open).unwrap();
 }
 

@@ -35,6 +35,7 @@ fn detached_volumes_are_written_unchanged() {
     let prune = command(begin(BackupRequest::Prune));
     let mut state = state_under(12, crate::samples().into_iter().take(1).chain(commands()).chain([prune]));
     state.vault.repositories.get_mut(&REPOSITORY).unwrap().problems.volumes.insert(saved().id, "text".into());
+    state.networks.get_mut(&NetworkId::default()).unwrap().settings = Default::default();
     let sample = state.operations.values().next().unwrap().clone();
     let save = Save { volumes: [saved().id].into_iter().collect(), saved_volumes: 1, ..Save::default() };
     for (task, number) in [Task::Save(save), Task::RestoreVolume(restore)].into_iter().zip(210..) {

@@ -16,6 +16,11 @@ codes! {
     route_daemon_port(port);
     route_published(node, port, guest_port);
     route_to_gateway();
+    route_to_node(node);
+    route_other_project(network);
+    route_projects_separated(network, allowance);
+    route_host_service(network, allowance);
+    route_host_protocol(network);
     route_extra_address(address);
     route_unused_address(address, network);
     route_not_published(node, port);

@@ -22,6 +22,9 @@ codes! {
     network_without_ipv6(network);
     ipv6_of_lan();
     encryption_of_lan();
+    isolation_of_lan();
+    problem_network_not_isolated(network, project);
+    problem_network_unencrypted(network, project);
     dns_of_site_dhcp();
     invalid_domain(domain, max);
     invalid_subnet6(subnet);
