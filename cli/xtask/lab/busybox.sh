@@ -8,7 +8,7 @@
 #   synced COUNT         once a number is synced
 #
 # With `rdinit=/online` on its command line, it instead runs DHCP on every interface, and serves /www over HTTP. It reads lines
-# of the form `ID COMMAND` from its console, and prints `ID: OUTPUT;` on one line for each.
+# of the form `ID COMMAND` from its console, and prints `ID: OUTPUT;` on one line for each. The modules for NFS are in /.
 set -euo pipefail
 scripts=$(cd "$(dirname "$0")" && pwd)
 source "$scripts/debian.sh"
@@ -39,6 +39,9 @@ add_online_guest() {
     local module
     for module in failover net_failover virtio_net; do
         xz --decompress --stdout "$(find "$debian" -name $module.ko.xz)" >"$work/initramfs/$module.ko"
+    done
+    for module in sunrpc netfs grace lockd nfs dns_resolver nfsv4; do
+        find "$debian" -name $module.ko.xz -exec sh -c 'xz --decompress --stdout "$1" >"$2"' - {} "$work/initramfs/$module.ko" \;
     done
     install -m 755 /dev/stdin "$work/initramfs/lease" <<'LEASE'
 #!/bin/sh

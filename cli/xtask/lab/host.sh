@@ -17,7 +17,7 @@ mkdir "$work"
 packages=linux-image-amd64,kmod,busybox-static,iproute2,iputils-ping,nftables,openssh-client,curl,jq,procps
 packages+=,qemu-utils,e2fsprogs,dosfstools,mtools,ca-certificates,netcat-openbsd,tcpdump,strace,systemd-sysv
 packages+=,xfsprogs,drbd-utils,wireguard-tools,openssh-server,socat,ethtool,grub-common,grub-efi-amd64-bin,nut-server
-packages+=,smartmontools
+packages+=,smartmontools,nfs-kernel-server
 # The list keeps the packaged initramfs small: it is not used.
 unpack_debian "$suite" "$root" "${system[@]}" --include="$packages" \
     --essential-hook='mkdir -p "$1/etc/initramfs-tools/conf.d"; echo MODULES=list >"$1/etc/initramfs-tools/conf.d/lab"'

@@ -1,5 +1,5 @@
 # Functions for proofs with the guests `left` and `right`, which run on different hosts in the mode `online` of busybox.sh.
-# Such a proof needs `two-hosts` and `busybox`, creates the network `first`, and sources this file instead of hosts.sh.
+# Such a proof needs `two-hosts` and `busybox`, and sources this file instead of hosts.sh.
 source /lab/hosts.sh
 
 declare -A ids nodes=([left]=host1 [right]=host2)
@@ -32,8 +32,10 @@ has_addresses() {
         prints "$vm" "ip -4 -o address | awk -F '[ /]+' '{ print \$4 }' | sort" "$expected"
 }
 
+# create_guests [NETWORK]: the default is `first`.
 create_guests() {
-    local vm options=(--image busybox --kernel linux --initramfs initrd --memory 160M --disk 1G --network first)
+    local vm network=${1:-first}
+    local options=(--image busybox --kernel linux --initramfs initrd --memory 160M --disk 1G --network "$network")
     options+=(--cmdline "$(cat /images/cmdline) rdinit=/online")
     run on host1 holm image import /images/linux.elf --name linux
     run on host1 holm image import /images/initrd --name initrd
@@ -43,6 +45,6 @@ create_guests() {
     for vm in left right; do
         ids[$vm]=$(field $vm .id)
         until_so 300 "$vm has booted" has_booted $vm 1
-        has_addresses $vm first
+        has_addresses $vm "$network"
     done
 }

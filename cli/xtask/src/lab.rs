@@ -32,7 +32,7 @@ const MEMORY_MIB: u32 = 6144;
 #[derive(Debug, Args)]
 pub struct Arguments {
     /// The script to run as root in the emulated host: `cloud-image`, `changes`, `scheduled-backup`, `rollout`, `failed-pause`, `vlan`, `migrate`,
-    /// `migrate-upgraded`, `maintenance`, `rolling-reboot`, `readiness`, `release`, `remote-repair`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `no-kvm`,
+    /// `migrate-upgraded`, `maintenance`, `rolling-reboot`, `readiness`, `release`, `remote-repair`, `spare`, `copies`, `copies-encrypted`, `rollout-copies`, `networks`, `networks-encrypted`, `isolation`, `no-kvm`,
     /// `kernels`, `kernels-copies`, `stick`, `stick-site`, `usb`, `usb-copies`, `limits`, `snapshot-copies`,
     /// `bios-disk`, `iso`, `screen`, `screen-iso`, `screen-installer`, `netboot`, `guest-agent`, `failing-disk`, `power-failure`, `security-groups`, `tap-down`, `dev-download`, `systemd`, `package`, `upgrade`, `install`, `address-width`, `old-kernel`, `hypervisor`, or your own bash script.
     ///
@@ -230,7 +230,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, kernels, kernels-copies, limits, maintenance, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, snapshot-copies, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, guest-agent, hypervisor, install, iso, isolation, kernels, kernels-copies, limits, maintenance, migrate, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, snapshot-copies, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
         );
     }
 }

@@ -237,6 +237,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
         "hosts.sh",
         "copies.sh",
         "online.sh",
+        "capture.sh",
         "upgrades.sh",
         "updates.sh",
         "screens.sh",
