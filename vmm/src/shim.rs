@@ -13,6 +13,7 @@ mod bounded_queue;
 pub(crate) mod cgroup;
 pub mod client;
 mod console;
+mod console_input;
 mod control;
 mod ending;
 mod forward;

@@ -210,7 +210,6 @@ fn launch(
         stderr,
         jail,
         cpus: &spec.vmm_cpus,
-        has_shared_memory: !spec.vm_config.screen_sockets().is_empty(),
     })
     .map_err(|error| failed(error) + &vmm_log.last_output())?;
     // The copies of `api` and `events_writer` end here; with them open, a dead VMM would look alive.

@@ -8,15 +8,17 @@
 //! A reader that is slow, stopped or dead costs its own bounded queue and nothing else.
 
 use std::fs::{File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::net::{UnixListener, UnixStream};
+use std::time::Instant;
 
 use nix::pty::{OpenptyResult, openpty};
 use nix::sys::termios::{SetArg, cfmakeraw, tcgetattr, tcsetattr};
 
 use super::bounded_queue::BoundedQueue;
+use super::console_input::{ConsoleInput, LIMIT_MIB};
 use super::log_writer::LogWriter;
 use super::poll::{PollSet, Token};
 
@@ -24,8 +26,6 @@ use super::poll::{PollSet, Token};
 const MAX_CLIENTS: usize = 16;
 /// Bytes kept for a slow reader, beside the kernel's socket buffer.
 const READER_QUEUE_BYTES: usize = 16 * 1024;
-/// Bytes kept for a guest that does not read its input; beyond them the writer waits.
-const GUEST_QUEUE_BYTES: usize = 4 * 1024;
 /// Reads of the terminal before the rest of the shim has a turn.
 const READS_A_TURN: usize = 32;
 
@@ -37,14 +37,17 @@ pub struct Console {
     next_id: u64,
     /// The client that typed first; the others only read until it leaves.
     writer: Option<u64>,
-    to_guest: Vec<u8>,
+    input: ConsoleInput,
     buffer: Box<[u8]>,
 }
 
 struct Reader {
     id: u64,
     queue: BoundedQueue<UnixStream>,
-    told_read_only: bool,
+    /// Whether it was told why its latest input was dropped.
+    is_notified: bool,
+    /// It takes no more output. The input that it has sent before is still read.
+    has_left: bool,
 }
 
 /// The far end of the terminal, for the VMM. Two descriptions, because Cloud Hypervisor makes its input
@@ -78,7 +81,7 @@ impl Console {
             clients: Vec::new(),
             next_id: 0,
             writer: None,
-            to_guest: Vec::new(),
+            input: ConsoleInput::new(Instant::now()),
             buffer: vec![0; 8 * 1024].into(),
         };
         Ok((console, VmmTerminal { input, output: File::from(slave) }))
@@ -87,20 +90,24 @@ impl Console {
     /// Registers the terminal, the listener and the readers.
     pub fn register<'a>(&'a self, set: &mut PollSet<'a>) {
         if let Some(terminal) = &self.terminal {
-            set.add(Token::Terminal, terminal.as_fd(), true, !self.to_guest.is_empty());
+            set.add(Token::Terminal, terminal.as_fd(), true, false);
         }
         set.add(Token::ConsoleListener, self.listener.as_fd(), true, false);
-        let guest_keeps_up = self.to_guest.len() < GUEST_QUEUE_BYTES;
         for client in &self.clients {
-            let read = guest_keeps_up || self.writer != Some(client.id);
-            let stream = client.queue.get().as_fd();
-            set.add(Token::ConsoleClient(client.id), stream, read, client.queue.waits());
+            let (read, write) = (self.takes_input_of(client.id), client.queue.waits() && !client.has_left);
+            // Otherwise a writer that has hung up would end every wait.
+            if read || write {
+                set.add(Token::ConsoleClient(client.id), client.queue.get().as_fd(), read, write);
+            }
         }
     }
 
-    /// Moves bytes both ways.
+    fn takes_input_of(&self, client: u64) -> bool {
+        self.input.has_space() || self.writer != Some(client)
+    }
+
+    /// Passes the guest's output on.
     pub fn serve_terminal(&mut self, log_writer: &mut LogWriter) {
-        self.feed_guest();
         for _ in 0..READS_A_TURN {
             let Some(terminal) = &mut self.terminal else { return };
             match terminal.read(&mut self.buffer) {
@@ -118,15 +125,20 @@ impl Console {
         }
     }
 
-    fn feed_guest(&mut self) {
-        let Some(terminal) = &mut self.terminal else { return };
-        while !self.to_guest.is_empty() {
-            match terminal.write(&self.to_guest) {
-                Ok(n) => drop(self.to_guest.drain(..n)),
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(_) => return,
-            }
+    /// When [`Self::feed_guest`] has work.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.terminal.as_ref().and(self.input.deadline())
+    }
+
+    /// Passes on the input that is due.
+    pub fn feed_guest(&mut self, now: Instant) {
+        if let Some(terminal) = &mut self.terminal {
+            self.input.feed(terminal, now);
         }
+    }
+
+    pub fn guest_was_reset(&mut self) {
+        self.input.reset();
     }
 
     /// Reads the guest's last output, once its VMM is gone.
@@ -153,47 +165,43 @@ impl Console {
             self.clients.push(Reader {
                 id: self.next_id,
                 queue: BoundedQueue::new(stream, READER_QUEUE_BYTES, "this reader"),
-                told_read_only: false,
+                is_notified: false,
+                has_left: false,
             });
         }
     }
 
     /// Serves one reader: takes its input, and sends the output that waits for it.
     pub fn serve_client(&mut self, id: u64) {
+        let takes_input = self.takes_input_of(id);
         let Some(client) = self.clients.iter_mut().find(|c| c.id == id) else { return };
-        let waits_for_guest = self.writer == Some(id) && self.to_guest.len() >= GUEST_QUEUE_BYTES;
-        let had_output = client.queue.waits();
-        let mut open = client.queue.flush();
-        if open && waits_for_guest {
-            // This reader was polled for output only: ready without any, it has hung up.
-            open = had_output;
-        } else if open {
-            let mut typed = [0; 1024];
-            match client.queue.get_mut().read(&mut typed) {
-                Ok(0) => open = false,
-                Ok(n) if *self.writer.get_or_insert(id) == id => {
-                    self.to_guest.extend_from_slice(&typed[..n]);
-                }
-                Ok(_) => client.tell_read_only(),
-                Err(e) => open = matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted),
-            }
+        client.has_left |= !client.queue.flush();
+        if !takes_input {
+            return;
         }
-        if !open {
-            self.clients.retain(|c| c.id != id);
-            if self.writer == Some(id) {
-                self.writer = None;
+        let mut typed = [0; 1024];
+        match client.queue.get_mut().read(&mut typed) {
+            Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::Interrupted) => {}
+            Ok(0) | Err(_) => {
+                self.clients.retain(|c| c.id != id);
+                self.writer.take_if(|writer| *writer == id);
             }
+            Ok(_) if *self.writer.get_or_insert(id) != id => {
+                client.notify("another session is using this console, so this one is read-only");
+            }
+            Ok(n) if self.input.accept(&typed[..n]) => client.is_notified = false,
+            Ok(_) => client.notify(&format!(
+                "input is dropped, because this console has received {LIMIT_MIB} MiB since the guest booted. \
+                 Reboot the VM to type again"
+            )),
         }
-        self.feed_guest();
     }
 }
 
 impl Reader {
-    fn tell_read_only(&mut self) {
-        if !self.told_read_only {
-            self.told_read_only = true;
-            self.queue
-                .offer(b"\r\n[holm: another session is using this console, so this one is read-only]\r\n");
+    fn notify(&mut self, cause: &str) {
+        if !std::mem::replace(&mut self.is_notified, true) {
+            self.queue.offer(format!("\r\n[holm: {cause}]\r\n").as_bytes());
         }
     }
 }

@@ -150,6 +150,7 @@ impl Run {
             self.slow_pause_at,
             self.migration.deadline,
             self.control.deadline(),
+            self.console.deadline(),
         ];
         let now = Instant::now();
         let timeout = match deadlines.into_iter().flatten().min() {
@@ -210,6 +211,7 @@ impl Run {
             let status = self.status(now);
             self.control.answer_probes(&status, now, false);
         }
+        self.console.feed_guest(now);
         self.continue_pause(now);
         self.continue_agent(now);
         self.continue_screen(now);
@@ -402,6 +404,7 @@ impl Run {
             }
             match (event.source.as_str(), event.event.as_str()) {
                 ("vm", "rebooting") => {
+                    self.console.guest_was_reset();
                     if let Some(reason) = self.resets.count(now) {
                         self.step(Input::ResetLoop { reason });
                     }

@@ -34,7 +34,6 @@ pub struct Launch<'a> {
     pub jail: Option<Jail>,
     /// Host CPUs that the VMM runs on; anywhere when empty.
     pub cpus: &'a [u32],
-    pub has_shared_memory: bool,
 }
 
 /// A VMM that this process forked.
@@ -65,15 +64,14 @@ impl Vmm {
             .arg("--event-monitor")
             .arg(format!("fd={}", inherited[1]))
             .arg("--no-shutdown")
+            // The VMM makes calls that its own filter forbids, to store unread console input and to send shared memory. It can
+            // do without them, so they must fail instead of ending it.
+            .args(["--seccomp", "errno"])
             .env_clear()
             .current_dir("/")
             .stdin(launch.terminal_in)
             .stdout(launch.terminal_out)
             .stderr(launch.stderr);
-        if launch.has_shared_memory {
-            // To send such memory, the VMM makes a call that its own filter forbids. It can do without the result.
-            command.args(["--seccomp", "errno"]);
-        }
         let shim = std::process::id() as libc::pid_t;
         let cpus = cpu_mask(launch.cpus);
         // SAFETY: the shim has one thread, so its child may use any function.

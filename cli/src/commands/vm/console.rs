@@ -28,6 +28,8 @@ const ESCAPE: u8 = 0x1d;
 const QUIT: u8 = 0x11;
 /// A guest that prints nothing for this long has finished its answer to input from a pipe.
 const ANSWERED: Duration = Duration::from_secs(10);
+/// A node passes input to the guest at least this fast. Until then, it waits in the buffers of the connection.
+const INPUT_BYTES_PER_SECOND: f64 = 8192.0;
 /// Time for a node to report that a VM has stopped, and the pause between two looks at the VM.
 const STOP_REPORTED: Duration = Duration::from_secs(3);
 const PAUSE: Duration = Duration::from_millis(200);
@@ -124,7 +126,7 @@ async fn show(from_guest: &mut FromGuest, heard: &Cell<Instant>) -> Result<End, 
 async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> Result<(), Disconnect> {
     let mut stdin = tokio::io::stdin();
     let mut buffer = vec![0; 4096];
-    let (mut last, mut sent) = (0, false);
+    let (mut last, mut sent, mut delivered_at) = (0, false, Instant::now());
     loop {
         let read = to_guest.keep_alive_during(stdin.read(&mut buffer)).await?.unwrap_or(0);
         let typed = &buffer[..read];
@@ -136,6 +138,7 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
                 note("standard input is empty. To print the guest's output, run `holm vm log NAME --follow`");
                 return Ok(());
             }
+            to_guest.keep_alive_during(sleep_until(delivered_at.into())).await?;
             heard.set(Instant::now());
             while heard.get().elapsed() < ANSWERED {
                 to_guest.keep_alive_during(sleep_until((heard.get() + ANSWERED).into())).await?;
@@ -143,6 +146,8 @@ async fn send(to_guest: &mut ToGuest, terminal: bool, heard: &Cell<Instant>) -> 
             return Ok(());
         }
         sent = true;
+        delivered_at =
+            delivered_at.max(Instant::now()) + Duration::from_secs_f64(read as f64 / INPUT_BYTES_PER_SECOND);
         let escape = if terminal { escape_position(typed, &mut last) } else { None };
         to_guest.send(&typed[..escape.unwrap_or(read)]).await?;
         if escape.is_some() {

@@ -2,7 +2,8 @@
 # The console of a Linux guest works over WebSocket:
 # - its shell runs typed commands, and receives non-ASCII text and a large paste unchanged;
 # - further clients see the output, but can type only after the first one has left;
-# - the connection survives a reboot from inside the guest, and closes normally when the VM restarts or stops.
+# - the connection survives a reboot from inside the guest, and closes normally when the VM restarts or stops;
+# - a VM survives a flood of input that its guest does not read.
 # needs: busybox
 source /lab/proof.sh
 cd /root
@@ -120,10 +121,9 @@ paste_lines() {
 paste_text() {
     enter first 'echo ready-$((20)); head -n 20 | md5sum'
     paste_lines 20
-    # This paste needs two messages, and an emulated host would take many minutes to echo it. The guest prints dots
-    # instead, because Cloud Hypervisor raises no further interrupt for waiting input while the guest is silent.
-    local copy='{ print >"/paste"; printf "."; fflush() } NR == 520 { exit }'
-    enter first "stty -echo; echo ready-\$((520)); awk '$copy'; stty echo; md5sum </paste"
+    # This paste needs two messages, and an emulated host would take many minutes to echo it. The guest is silent
+    # meanwhile, so only the input itself can raise its interrupts.
+    enter first 'stty -echo; echo ready-$((520)); head -n 520 | md5sum; stty echo'
     paste_lines 520
 }
 
@@ -164,6 +164,19 @@ stop_guest() {
     same "status of a handshake" "$http_status" 409
 }
 
+# The tiny guest never reads. The socket buffers less than a quarter of this input.
+flood_guest() {
+    local folder
+    import_tiny_guest
+    run holm vm create deaf --image tiny --memory 32M --disk 1G --no-network || fail "no VM"
+    until_so 60 "the tiny guest has booted" has_printed deaf 'Holm test guest'
+    folder=/var/lib/holm/vms/$(holm vm show deaf -o json | jq -r .id)
+    head -c 1M /dev/zero | socat -u - "UNIX-CONNECT:$(jq -r .console_socket "$folder/shim.json")" ||
+        fail "the console has ended"
+    same "status after 1 MiB of unread input" "$(holm vm show deaf -o json | jq -r .status)" ACTIVE
+    same "boots of the tiny guest" "$(holm vm log deaf | grep -ac 'Holm test guest')" 1
+}
+
 start_node
 api=$(holm node show host1 -o json | jq -r .api_addr)
 create_guest
@@ -173,4 +186,5 @@ share_console
 reboot_guest
 stop_guest
 run holm vm delete $vm
+flood_guest
 no_differences
