@@ -8,7 +8,7 @@
 use std::io::{self, PipeReader, PipeWriter, Read, Write};
 use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::path::PathBuf;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
@@ -24,8 +24,9 @@ use crate::vm_dir::{ExitRecord, SharedLock, VmDir};
 
 /// Bytes kept for the log beside the pipe, which holds 64 KiB.
 const LOG_QUEUE_BYTES: usize = 16 * 1024;
-/// How often the VMM's log is trimmed.
-const TRIM_PERIOD: Duration = Duration::from_secs(30);
+/// How often the size of the VMM's log is checked, and how often while a guest makes the VMM flood it.
+const TRIM_PERIOD: Duration = Duration::from_secs(1);
+const FLOOD_TRIM_PERIOD: Duration = Duration::from_millis(20);
 
 /// The log writer as the shim sees it.
 pub struct LogWriter {
@@ -153,12 +154,16 @@ impl WriterState {
 
     /// Works until the shim has closed console and orders. Notes are not waited for: they end with the shim itself.
     fn work(mut self) -> ! {
+        let (mut trim_at, mut period) = (Instant::now() + TRIM_PERIOD, TRIM_PERIOD);
         while self.console.is_some() || self.orders.is_some() {
-            if !self.wait() {
-                self.vmm_log.trim();
-            }
+            self.wait(trim_at.saturating_duration_since(Instant::now()));
             self.take();
+            if Instant::now() >= trim_at {
+                period = if self.vmm_log.trim() { FLOOD_TRIM_PERIOD } else { TRIM_PERIOD.min(2 * period) };
+                trim_at = Instant::now() + period;
+            }
         }
+        self.vmm_log.trim();
         let written = match serde_json::from_slice::<ExitRecord>(&self.ordered) {
             Ok(record) => ending::record_exit(&self.dir, &record),
             // The shim is gone without an order.
@@ -167,13 +172,12 @@ impl WriterState {
         std::process::exit(i32::from(!written))
     }
 
-    /// Waits for input; false when none came for a while.
-    fn wait(&self) -> bool {
+    /// Waits for input, but no longer than `limit`.
+    fn wait(&self, limit: Duration) {
         let pipes = [&self.console, &self.notes, &self.orders];
         let mut fds: Vec<_> =
             pipes.into_iter().flatten().map(|pipe| PollFd::new(pipe.as_fd(), PollFlags::POLLIN)).collect();
-        let timeout = PollTimeout::try_from(TRIM_PERIOD).unwrap_or(PollTimeout::MAX);
-        poll(&mut fds, timeout) != Ok(0)
+        let _ = poll(&mut fds, PollTimeout::try_from(limit.as_millis() + 1).unwrap_or(PollTimeout::MAX));
     }
 
     fn take(&mut self) {

@@ -32,17 +32,16 @@ impl VmmLog {
         Self { path }
     }
 
-    /// Cuts a long file to its tail. The VMM appends, so it goes on at the new end.
-    pub fn trim(&self) {
-        let Ok(file) = OpenOptions::new().read(true).write(true).open(&self.path) else { return };
-        if file.metadata().is_ok_and(|m| m.len() > LIMIT_BYTES) {
-            let tail = read_tail(&file, TAIL_BYTES);
-            // Lines that the VMM wrote between the read and the cut are lost, which is no harm in a log.
-            let _ = file.set_len(0);
-            if let Ok(mut end) = OpenOptions::new().append(true).open(&self.path) {
-                let _ = io::Write::write_all(&mut end, &tail);
-            }
+    /// Cuts a long file to its tail, and returns whether it did. The VMM appends, so it continues at the new end.
+    pub fn trim(&self) -> bool {
+        if !self.path.metadata().is_ok_and(|file| file.len() > LIMIT_BYTES) {
+            return false;
         }
+        let Ok(mut file) = OpenOptions::new().read(true).append(true).open(&self.path) else { return false };
+        let tail = read_tail(&file, TAIL_BYTES);
+        // Lines that the VMM wrote between the read and the cut are lost, which is no harm in a log.
+        let _ = file.set_len(0).and_then(|()| io::Write::write_all(&mut file, &tail));
+        true
     }
 
     /// The end of the file, at least as far as a trim would leave it untouched. Empty if there is no file.

@@ -1,5 +1,8 @@
 //! Tests of the console: many readers, one writer, and no client can hold up the guest or other clients.
 
+use std::io::Write;
+use std::time::{Duration, Instant};
+
 use holm_model::vm::StopMode;
 use holm_testing::Wait;
 use holm_vmm::Hypervisor;
@@ -7,6 +10,7 @@ use holm_vmm::hypervisor::{Error, InstanceState};
 use holm_vmm::test_guest::Variant;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::migration::pair::stand_in;
 use crate::rig::{PATIENCE, Rig, read_until};
 
 /// Current and rotated console log, in bytes.
@@ -91,7 +95,7 @@ async fn first_client_that_types_is_the_only_writer_until_it_leaves() {
         if log.ends_with(b"3") {
             break String::from_utf8_lossy(&log).into_owned();
         }
-        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+        tokio::time::sleep(Duration::from_millis(5)).await;
     };
     assert!(log.starts_with("Holm test guest\r\none3"), "{log:?}");
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
@@ -108,4 +112,39 @@ async fn a_vm_that_is_off_has_a_log_and_no_console() {
     rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
     assert!(matches!(rig.driver.console(spec.vm).await, Err(Error::Refused(_))));
     rig.until_printed(spec.vm, "Holm test guest").await;
+}
+
+#[tokio::test]
+async fn long_paste_is_paced_and_arrives_whole_after_its_writer_has_left() {
+    let Some(rig) = stand_in("long paste") else { return };
+    let spec = rig.spec(Variant::Echo);
+    rig.driver.start(spec.clone()).await.expect("started");
+    let paste: String = (0..2000).map(|line| format!("{line:07}\n")).collect();
+    let (mut writer, begun) = (rig.driver.console(spec.vm).await.expect("console"), Instant::now());
+    writer.write_all(paste.as_bytes()).await.expect("pasted");
+    drop(writer);
+    rig.until_printed(spec.vm, "0001999\n").await;
+    assert!(begun.elapsed() > Duration::from_secs(1), "{:?}", begun.elapsed());
+    assert!(rig.driver.log(spec.vm, 1 << 16).await.expect("log").ends_with(paste.as_bytes()));
+    rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
+    rig.assert_no_leak(spec.vm);
+}
+
+#[tokio::test]
+async fn log_of_the_vmm_is_trimmed_while_the_guest_prints() {
+    let Some(rig) = stand_in("log of the VMM") else { return };
+    let spec = rig.spec(Variant::Echo);
+    rig.driver.start(spec.clone()).await.expect("started");
+    let mut console = rig.driver.console(spec.vm).await.expect("console");
+    let path = rig.vm_dir(spec.vm).join("vmm.log");
+    let mut log = std::fs::OpenOptions::new().append(true).open(path).expect("the log");
+    log.write_all(&b"a warning\n".repeat(100_000)).expect("written");
+    let mut wait = Wait::up_to(PATIENCE);
+    while log.metadata().expect("the log").len() > 256 << 10 {
+        console.write_all(b".").await.expect("typed");
+        read_until(&mut console, ".").await;
+        assert!(wait.pause_async().await, "the log is not trimmed");
+    }
+    rig.driver.stop(spec.vm, StopMode::Force).await.expect("stopped");
+    rig.assert_no_leak(spec.vm);
 }
