@@ -6,6 +6,7 @@ use std::time::Duration;
 use holm_api::Code;
 use holm_model::access::AccessRole;
 use holm_model::reply::Done;
+use holm_model::window::WINDOW;
 use holm_model::{Actor, Command, IdempotencyKey, Proposal, Reason, Reply, Revision, State, secret};
 use holm_raft::{Handle, Published};
 use sha2::{Digest, Sha256};
@@ -133,6 +134,18 @@ impl Intent {
     /// The user and project that the write acts for.
     pub fn actor(&self) -> Actor {
         Actor { name: self.caller.name.clone(), project: self.project.name().to_owned() }
+    }
+
+    /// Whether apply would only repeat an earlier answer, or refuse the key. Such a request must not become a log entry,
+    /// because each entry pushes old keys out of the window, and finally its own.
+    pub(super) fn is_settled(&self, state: &State) -> bool {
+        state.window.answer(self.project.name(), &self.key.key).is_some() || self.expiry(state).is_some()
+    }
+
+    /// The refusal of a request whose first attempt may be older than the window.
+    pub(super) fn expiry(&self, state: &State) -> Option<Reason> {
+        let window = Revision(state.revision.0.saturating_sub(WINDOW));
+        self.seen.filter(|seen| *seen < window).map(|seen| Reason::Expired { seen, window })
     }
 
     /// The answer that an earlier request with the same key and content got, if there was one.

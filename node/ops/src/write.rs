@@ -2,8 +2,8 @@
 //!
 //! A command is built from this node's own copy of the state, and names records by id. If this node does not find a
 //! name, it looks the name up again in a state that a quorum confirms. It does the same if apply does not find the
-//! id, because the name may now belong to another record. A repeated request whose record is gone gets its first
-//! result from the idempotency window.
+//! id, because the name may now belong to another record. A repeated request gets its first result from the
+//! idempotency window, without a log entry.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -198,8 +198,8 @@ async fn attempt_once(
     }
 }
 
-/// Looks names up in the leader's own state, if this node leads. None if nothing was proposed: another node leads, or a
-/// name is not found, which only a quorum can confirm.
+/// Looks names up in the leader's own state, if this node leads. None if nothing was proposed: another node leads, or
+/// the answer needs a state that a quorum confirms, because a name is not found or the key is known.
 async fn attempt_as_leader(
     raft: &Handle,
     intent: &Intent,
@@ -208,7 +208,7 @@ async fn attempt_as_leader(
     let Some(read) = raft.read_as_leader().await else { return Ok(None) };
     let state = &read.published.state;
     match build(state) {
-        Ok(command) if intent.refuse_seen_ahead(state).is_ok() => {
+        Ok(command) if intent.refuse_seen_ahead(state).is_ok() && !intent.is_settled(state) => {
             raft.propose_under(&read, intent.proposal(state, command), intent.timeout).await
         }
         _ => Ok(None),
@@ -224,6 +224,7 @@ async fn attempt_anywhere(
 ) -> Result<std::result::Result<Accepted, Reason>> {
     let here = raft.state();
     let local = match basis {
+        _ if intent.is_settled(&here.state) => None,
         // This node may lag behind what the client has seen elsewhere; the leader does not.
         Basis::Local | Basis::Names if intent.refuse_seen_ahead(&here.state).is_ok() => {
             build(&here.state).ok()
@@ -238,6 +239,9 @@ async fn attempt_anywhere(
             intent.refuse_seen_ahead(&published.state)?;
             if let Some(done) = intent.answered(&published.state)? {
                 return Ok(Ok(Accepted { done, duplicate: true, published }));
+            }
+            if let Some(reason) = intent.expiry(&published.state) {
+                return Ok(Err(reason));
             }
             build(&published.state)?
         }
