@@ -59,7 +59,8 @@ pub struct AuditRecord {
     pub status: Option<u16>,
     /// Why the request was refused. Null if it was not.
     pub reason: Option<String>,
-    /// Number of similar records that were omitted before this one. Holm records only part of a flood of refusals.
+    /// Number of similar records that were omitted before this one. Holm folds repeated requests, and records only
+    /// part of a flood of refusals.
     pub left_out: u64,
     /// The records that the request concerns, each with its kind and its name at that time, such as `VM web`. At most 8.
     #[serde(default)]

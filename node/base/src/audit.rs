@@ -1,6 +1,9 @@
 //! The audit log of this node: two files in the data directory with a line of JSON for each request, `audit.log` for writes and
 //! `refusals.log` for refused requests. A flood of refusals drives out no record of a write, since it has a file of its own, and
-//! is recorded in part only (`crate::access::rate_limit`). The log never holds a body or a secret. Only deletions wait for it.
+//! is recorded in part only (`crate::access::rate_limit`). Repeated records are folded. The log never holds a body or a secret.
+//!
+//! Only deletions wait until their record is durable. A marker file exists while other records can be lost, and the next start
+//! turns a remaining marker into a gap.
 //!
 //! The node also stores copies for other nodes and for cells, which `background/audit_copies.rs` sends.
 
@@ -19,6 +22,7 @@ pub mod options;
 mod read;
 mod recent;
 mod record;
+mod repeats;
 mod store;
 mod stream;
 #[cfg(test)]
@@ -28,6 +32,7 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use holm_model::Timestamp;
@@ -39,10 +44,12 @@ use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
 pub use self::files::BATCH_BYTES;
+use self::files::Marker;
 pub use self::filter::Filter;
 pub use self::read::{Key, Page, Selection};
 pub use self::record::Record;
 use self::record::line;
+use self::repeats::Repeats;
 pub use self::store::COPIES_DIR;
 use self::store::{Store, Writer};
 use self::stream::Class;
@@ -86,6 +93,13 @@ struct Parts {
     writes: Log,
     refusals: Log,
     limiter: Mutex<RateLimiter>,
+    repeated_writes: Mutex<Repeats>,
+    repeated_refusals: Mutex<Repeats>,
+    /// The count of the store's changes up to which the writes are durable. Held during a sync, so that deletions share one.
+    synced: tokio::sync::Mutex<u64>,
+    marker: Marker,
+    /// Whether the gap of an unclean end still has to be stored.
+    owes_gap: AtomicBool,
     /// Held by the request that reads the files: each read costs time and memory.
     reading: tokio::sync::Mutex<()>,
 }
@@ -102,8 +116,13 @@ impl Audit {
         own: Source,
         clock: impl Fn() -> Timestamp + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        let audit = Self::new(Store::new(data_dir, own), Arc::new(clock));
+        let audit = Self::new(data_dir, own, Arc::new(clock));
         audit.0.store.load();
+        audit.0.owes_gap.store(audit.0.marker.exists(), Ordering::Relaxed);
+        audit.store_gap();
+        if let Err(error) = audit.0.marker.create() {
+            tracing::warn!(%error, "cannot mark the audit log as open, so a power cut may not appear as a gap");
+        }
         for (log, class) in [(&audit.0.writes, Class::Writes), (&audit.0.refusals, Class::Refusals)] {
             let clock = Arc::clone(&audit.0.clock);
             log.start_with_loss_note(Writer(Arc::clone(&audit.0.store), class), move |lost| {
@@ -118,12 +137,12 @@ impl Audit {
     /// A log that writes nothing.
     #[cfg(test)]
     pub fn unwritten(dir: &Path, clock: Clock) -> Self {
-        Self::new(Store::new(dir, Source::default()), clock)
+        Self::new(dir, Source::default(), clock)
     }
 
-    fn new(store: Store, clock: Clock) -> Self {
+    fn new(data_dir: &Path, own: Source, clock: Clock) -> Self {
         Self(Arc::new(Parts {
-            store: Arc::new(store),
+            store: Arc::new(Store::new(data_dir, own)),
             copied_to_nodes: watch::channel(Copied::default()).0,
             copied_to_top: watch::channel(Copied::default()).0,
             urgency: watch::channel(()).0,
@@ -131,6 +150,11 @@ impl Audit {
             writes: Log::default(),
             refusals: Log::default(),
             limiter: Mutex::new(RateLimiter::new(BURST, PER_SECOND)),
+            repeated_writes: Mutex::default(),
+            repeated_refusals: Mutex::default(),
+            synced: tokio::sync::Mutex::default(),
+            marker: Marker::new(data_dir),
+            owes_gap: AtomicBool::new(false),
             reading: tokio::sync::Mutex::default(),
         }))
     }
@@ -138,15 +162,71 @@ impl Audit {
     /// Queues a record, and never waits. Sets its time and id, if it has none.
     pub fn write(&self, record: Record) {
         let mut record = stamped(record.bounded(), &self.0.clock);
-        if !record.is_refusal() {
-            self.0.writes.write_line(&line(&record));
-            return;
+        if record.is_refusal() {
+            let from =
+                record.from.parse::<SocketAddr>().map(|from| from.ip()).or_else(|_| record.from.parse());
+            let from = from.unwrap_or_else(|_| Ipv4Addr::LOCALHOST.into());
+            let Some(left_out) = self.0.limiter.lock().admit(from, Instant::now()) else { return };
+            record.left_out = left_out;
         }
-        let from = record.from.parse::<SocketAddr>().map(|from| from.ip()).or_else(|_| record.from.parse());
-        let from = from.unwrap_or_else(|_| Ipv4Addr::LOCALHOST.into());
-        let Some(left_out) = self.0.limiter.lock().admit(from, Instant::now()) else { return };
-        record.left_out = left_out;
-        self.0.refusals.write_line(&line(&record));
+        let (log, repeats) = self.logs()[usize::from(record.is_refusal())];
+        if let Some(record) = repeats.lock().admit(record) {
+            log.write_line(&line(&record));
+        }
+    }
+
+    /// As [`Self::write`], but the record is never folded, so [`Self::sync`] makes it durable.
+    pub fn write_deletion(&self, record: Record) {
+        self.0.writes.write_line(&line(&stamped(record.bounded(), &self.0.clock)));
+    }
+
+    /// The writes, and then the refusals.
+    fn logs(&self) -> [(&Log, &Mutex<Repeats>); 2] {
+        [(&self.0.writes, &self.0.repeated_writes), (&self.0.refusals, &self.0.repeated_refusals)]
+    }
+
+    fn write_folded(&self, take: fn(&mut Repeats) -> Vec<Record>) {
+        for (log, repeats) in self.logs() {
+            take(&mut repeats.lock()).iter().for_each(|record| log.write_line(&line(record)));
+        }
+    }
+
+    /// Stores the gap of an unclean end, which a full disk can delay.
+    fn store_gap(&self) {
+        if self.0.owes_gap.swap(false, Ordering::Relaxed) {
+            let note = stamped(Record { from: "local".to_owned(), ..Record::default() }, &self.0.clock);
+            if let Err(error) = self.0.store.write(Class::Losses, &line(&note)) {
+                tracing::warn!(%error, "cannot record a gap in the audit log");
+                self.0.owes_gap.store(true, Ordering::Relaxed);
+            }
+        }
+    }
+
+    /// Waits until the queued records of writes are durable. It has no time limit, because the caller is about to confirm a
+    /// deletion. A full disk does not prevent that, since deletions free it. The lost record then becomes a gap.
+    pub async fn sync(&self) {
+        self.0.writes.flushed().await;
+        let needed = *self.0.store.changes.borrow();
+        let mut synced = self.0.synced.lock().await;
+        if *synced < needed {
+            let reached = *self.0.store.changes.borrow();
+            match self.on_disk(|store| store.sync(Class::Writes)).await {
+                Ok(()) => *synced = reached,
+                Err(error) => tracing::warn!(%error, "cannot sync the audit log"),
+            }
+        }
+    }
+
+    /// Ends the log after the last request. Unless all records are durable then, the next start reports a gap.
+    pub fn close(&self, limit: Duration) {
+        self.flush(limit);
+        self.store_gap();
+        if self.logs().iter().all(|(log, _)| log.is_complete()) && !self.0.owes_gap.load(Ordering::Relaxed) {
+            let synced = Class::ALL.into_iter().try_for_each(|class| self.0.store.sync(class));
+            if let Err(error) = synced.and_then(|()| self.0.marker.remove()) {
+                tracing::warn!(%error, "cannot close the audit log");
+            }
+        }
     }
 
     /// Queues the record of a refused connection: `what` the client did, `status` as HTTP has it, and why.
@@ -169,6 +249,7 @@ impl Audit {
     /// Writes all that is queued, but takes no longer than `limit` for each file.
     pub fn flush(&self, limit: Duration) {
         self.settle();
+        self.write_folded(Repeats::take);
         self.0.writes.flush(limit);
         self.0.refusals.flush(limit);
     }
@@ -195,7 +276,14 @@ impl Audit {
         let audit = self.clone();
         let read = self.on_disk(move |store| {
             audit.flush(FLUSH_TIMEOUT);
-            Ok(Page::read(store, &selection, only_own))
+            audit.store_gap();
+            let mut page = Page::read(store, &selection, only_own);
+            if audit.0.owes_gap.load(Ordering::Relaxed) {
+                page.failure.get_or_insert_with(|| {
+                    "its daemon did not stop cleanly, and cannot write to its disk".to_owned()
+                });
+            }
+            Ok(page)
         });
         read.await.unwrap_or_else(|error| Page { failure: Some(error.to_string()), ..Page::default() })
     }
@@ -225,6 +313,7 @@ impl Audit {
 
     /// Waits briefly until the destination has all records so far, and returns whether it has them.
     pub async fn hand_over(&self, destination: Destination) -> bool {
+        self.write_folded(Repeats::take);
         let mut copied = self.copied(destination).subscribe();
         let confirmed = async {
             // This needs a new round even without new records, because the receivers may have changed.
@@ -255,13 +344,18 @@ impl Audit {
         }
     }
 
-    /// Records joins of nodes, and calls of hosts that are no members, until `stop` is cancelled.
+    /// Records joins of nodes and calls of hosts that are no members, and writes folded records, until `stop` is cancelled.
     pub async fn follow(self, raft: Handle, stop: CancellationToken) {
         let mut calls = raft.audited_calls();
+        let mut periods = tokio::time::interval(repeats::PERIOD);
         loop {
             let call = tokio::select! {
                 () = stop.cancelled() => return,
                 call = calls.recv() => call,
+                _ = periods.tick() => {
+                    self.write_folded(Repeats::end_period);
+                    continue;
+                }
             };
             match call {
                 Ok(AuditedCall { from, caller, what, refused }) => {

@@ -67,6 +67,8 @@ pub struct Entry {
     top_request: Option<Uuid>,
     is_write: bool,
     is_preview: bool,
+    /// Whether the response confirms a deletion for the first time.
+    is_new_deletion: bool,
     notes: Arc<Mutex<Notes>>,
     status: Option<StatusCode>,
     reason: Option<String>,
@@ -107,6 +109,7 @@ impl Entry {
             request_id: request_id.map(|id| id.0.clone()).unwrap_or_default(),
             is_write: is_write || action.as_ref().is_some_and(Action::is_export),
             is_preview: request.headers().contains_key(holm::PREVIEW),
+            is_new_deletion: false,
             notes,
             top_request: None,
             status: None,
@@ -129,8 +132,8 @@ impl Entry {
         self
     }
 
-    /// Writes the record. Returns whether the response should wait for its copies, so that a confirmed deletion stays in the
-    /// log if this node fails. The top has its own record of its requests. `was_admitted` means that a handler has run.
+    /// Writes the record. Returns whether the response confirms a deletion, whose record must outlast a failure of this
+    /// node. `was_admitted` means that a handler has run.
     pub fn end(mut self, response: &Response, was_admitted: bool) -> bool {
         self.status = Some(response.status());
         let may_quote_body = was_admitted && !self.method.is_safe() && self.uri.path() != SIGN_IN;
@@ -141,11 +144,12 @@ impl Entry {
         if let Some(Audited { caller, action }) = response.extensions().get().cloned() {
             (self.caller, self.variant) = (caller.or(self.caller.take()), action);
         }
-        is_deletion(&self.method, self.variant)
+        let has_deleted = is_deletion(&self.method, self.variant)
             && response.status().is_success()
             && !self.is_preview
-            && !matches!(self.origin, Origin::Top)
-            && !self.action.as_ref().is_some_and(Action::is_step)
+            && !self.action.as_ref().is_some_and(Action::is_step);
+        self.is_new_deletion = has_deleted && !response.headers().contains_key(holm::DUPLICATE);
+        has_deleted
     }
 
     /// Whether the name is that of the caller, of its project or of an object in the path.
@@ -219,7 +223,7 @@ impl Drop for Entry {
         }
         details.splice(..0, options::of_query(self.uri.query().unwrap_or_default()));
         let (cell_id, cell) = cell.or(self.own_cell.take()).unzip();
-        self.audit.write(Record {
+        let record = Record {
             summary: action.and_then(|action| action.summary(&names, cell.as_deref(), &details)),
             cell,
             cell_id,
@@ -245,7 +249,8 @@ impl Drop for Entry {
             names,
             dry_run: is_dry_run && !self.is_preview,
             ..Record::default()
-        });
+        };
+        if self.is_new_deletion { self.audit.write_deletion(record) } else { self.audit.write(record) }
     }
 }
 

@@ -139,7 +139,13 @@ pub async fn gate<F: Future<Output = Response>>(
         response = Box::pin(relayed_problem::with_code(response)).await;
     }
     if entry.is_some_and(|entry| entry.end(&response, is_admitted)) {
-        Box::pin(app.audit.wait_for_copies()).await;
+        let copies = async {
+            // The top has its own record of its requests.
+            if !matches!(origin, Origin::Top) {
+                app.audit.wait_for_copies().await;
+            }
+        };
+        Box::pin(futures::future::join(app.audit.sync(), copies)).await;
     }
     response
 }

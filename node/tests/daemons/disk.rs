@@ -55,14 +55,32 @@ struct Thaw {
 impl Disk {
     /// Makes an empty disk of `mib`, mounted at `mount_point`; its file is beside that.
     pub fn new(mount_point: &Path, mib: u64) -> Self {
+        Self::with_features(mount_point, mib, "^has_journal,^metadata_csum")
+    }
+
+    /// As [`Disk::new`], for a disk that loses power.
+    pub fn with_journal(mount_point: &Path, mib: u64) -> Self {
+        Self::with_features(mount_point, mib, "has_journal")
+    }
+
+    fn with_features(mount_point: &Path, mib: u64, features: &str) -> Self {
         std::fs::create_dir_all(mount_point).expect("a mount point can be made");
         let file = mount_point.with_extension("img");
         File::create(&file).and_then(|file| file.set_len(mib << 20)).expect("an image can be made");
-        let quiet = ["-q", "-F", "-O", "^has_journal,^metadata_csum", "-m", "0"];
+        let quiet = ["-q", "-F", "-O", features, "-m", "0"];
         call(Command::new("mkfs.ext4").args(quiet).arg(&file));
         // The loop device is removed with the mount.
         call(Command::new("mount").args(["-o", "loop"]).arg(&file).arg(mount_point));
         Self { mount_point: mount_point.to_owned(), frozen: None }
+    }
+
+    /// Mounts the disk again, without the data that had not reached the device. No process may be using it.
+    pub fn cut_power(&mut self) {
+        let [file, copy] = ["img", "cut"].map(|extension| self.mount_point.with_extension(extension));
+        call(Command::new("cp").arg("--sparse=always").args([&file, &copy]));
+        umount2(&self.mount_point, MntFlags::MNT_DETACH).expect("the disk is mounted");
+        std::fs::rename(&copy, &file).expect("the image can be replaced");
+        call(Command::new("mount").args(["-o", "loop"]).arg(&file).arg(&self.mount_point));
     }
 
     /// Freezes the disk: no write to it ends any more.

@@ -7,6 +7,7 @@ mod action_table;
 mod adoption;
 mod alert_certificates;
 mod allocator;
+mod audit_log;
 mod backup;
 mod cell_clocks;
 mod cell_heartbeats;

@@ -72,6 +72,7 @@ impl Message {
             let Some(mut record) = parse(line, &stream.source) else { continue };
             if stream.class == Class::Losses {
                 record.summary = describe_loss(&record, &stream.source);
+                record.reason.get_or_insert_with(|| "its daemon did not stop cleanly".to_owned());
             }
             let missing = position.number.saturating_sub(sent + 1);
             if missing > 0 {

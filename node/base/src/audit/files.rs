@@ -1,4 +1,5 @@
-//! The two files of a stream: the current one and its older half. Positions rise from line to line.
+//! The two files of a stream: the current one and its older half. Positions rise from line to line. Also the marker of
+//! an open log.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
@@ -17,6 +18,29 @@ pub const TAIL_BYTES: u64 = 64 << 10;
 /// The search for a position reads a range of this size line by line.
 const SCAN_BYTES: u64 = 8 << 10;
 const MODE: u32 = 0o600;
+
+/// An empty file that exists from the daemon's start until its log is closed.
+pub struct Marker(PathBuf);
+
+impl Marker {
+    pub fn new(data_dir: &Path) -> Self {
+        Self(data_dir.join("audit.open"))
+    }
+
+    pub fn exists(&self) -> bool {
+        self.0.try_exists().unwrap_or(true)
+    }
+
+    pub fn create(&self) -> io::Result<()> {
+        OpenOptions::new().create(true).append(true).mode(MODE).open(&self.0)?;
+        durable::sync_parent(&self.0)
+    }
+
+    pub fn remove(&self) -> io::Result<()> {
+        std::fs::remove_file(&self.0)?;
+        durable::sync_parent(&self.0)
+    }
+}
 
 pub struct Files {
     pub current: PathBuf,
@@ -94,6 +118,8 @@ impl Files {
         let (size, mut end) = (file.metadata()?.len(), *b"\n");
         if size > 0 {
             file.read_exact_at(&mut end, size - 1)?;
+        } else {
+            durable::sync_parent(&self.current)?;
         }
         // A power cut can leave half a line.
         let separator = if end == *b"\n" { "" } else { "\n" };
@@ -105,8 +131,15 @@ impl Files {
         written
     }
 
+    /// Makes all appended lines durable.
+    pub fn sync(&self) -> io::Result<()> {
+        open(&self.current)?.map_or(Ok(()), |file| file.sync_data())
+    }
+
     /// Drops the older half.
     pub fn rotate(&self) -> io::Result<()> {
+        // A later sync reaches only the new file.
+        self.sync()?;
         if self.current.exists() { std::fs::rename(&self.current, &self.older) } else { Ok(()) }
     }
 

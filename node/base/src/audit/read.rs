@@ -17,7 +17,7 @@ use super::store::Store;
 use super::stream::{Class, Position, Source, TIME_BYTES, content, time};
 use crate::access::route_policy::RouteTable;
 
-/// Most notes about losses that one file adds to a page.
+/// Most notes about removals, and about unclean ends, that one file adds to a page.
 const LOSSES_MAX: usize = 32;
 
 /// The place of a record in the order of all streams: by time, then by id. All copies of a record have the same key.
@@ -115,7 +115,7 @@ pub struct Page {
     /// Newest first. One record more than the selection wants shows that there is another page.
     pub records: Vec<(Key, AuditRecord)>,
     pub holdings: Vec<Holding>,
-    /// The gaps that removed nodes and cells have left.
+    /// The gaps that unclean ends and removed nodes and cells have left.
     pub losses: Vec<AuditGap>,
     /// Why records may be missing.
     pub failure: Option<String>,
@@ -135,9 +135,12 @@ impl Page {
                 match files::read(file) {
                     Ok(text) if is_losses => {
                         let notes = text.lines().rev().filter_map(|line| parse(line, source));
-                        page.losses.extend(
-                            notes.filter_map(|note| gap_of_loss(note, source, selection)).take(LOSSES_MAX),
-                        );
+                        let (ends, removals) = notes.partition::<Vec<_>, _>(is_unclean_end);
+                        for notes in [ends, removals] {
+                            let gaps =
+                                notes.into_iter().filter_map(|note| gap_of_loss(note, source, selection));
+                            page.losses.extend(gaps.take(LOSSES_MAX));
+                        }
                     }
                     Ok(text) => page.scan(&text, &mut holding, selection),
                     Err(error) => page.failure = Some(format!("cannot read {}: {error}", file.display())),
@@ -204,11 +207,26 @@ pub(super) fn parse(line: &str, source: &Source) -> Option<Record> {
     Some(record)
 }
 
+/// The note of an unclean end has no reason. Release 0.7.0 then ignores it, instead of describing a removal.
+fn is_unclean_end(note: &Record) -> bool {
+    note.reason.is_none()
+}
+
 fn lost_node(note: &Record, source: &Source) -> Option<String> {
+    if is_unclean_end(note) {
+        return Some(source.full_name());
+    }
     (!note.path.is_empty()).then(|| Source { name: note.path.clone(), ..source.clone() }.full_name())
 }
 
 pub(super) fn describe_loss(note: &Record, source: &Source) -> Option<String> {
+    if is_unclean_end(note) {
+        return Some(format!(
+            "the last audit records of node `{}` before {} may be missing, because its daemon did not stop cleanly",
+            source.full_name(),
+            note.at
+        ));
+    }
     let owner = match lost_node(note, source) {
         Some(node) => format!("node `{node}`"),
         None => format!("cell `{}`", note.cell.as_ref()?),

@@ -176,12 +176,19 @@ impl Store {
         for line in lines.lines() {
             // Writes that were lost to a full disk use up their numbers, and so become a gap.
             if class == Class::Writes && line.contains(r#""left_out":"#) {
-                last.number += serde_json::from_str::<Record>(line)?.left_out;
+                let record = serde_json::from_str::<Record>(line)?;
+                // A record of a request counts its repetitions instead.
+                last.number += if record.path.is_empty() { record.left_out } else { 0 };
             }
             last.number += 1;
             numbered.push_str(&last.added_to(line));
         }
         self.append(&stream, &journal, &numbered, last)
+    }
+
+    /// Makes the stored records of this node durable.
+    pub(super) fn sync(&self, class: Class) -> io::Result<()> {
+        self.journal(&Stream { source: self.own.clone(), class }).files.sync()
     }
 
     /// Adds the new lines of a batch to the copy of its stream.
@@ -294,7 +301,8 @@ impl Store {
             }
             files.rotate()?;
         }
-        files.append(lines, if stream.source == self.own { Sync::No } else { Sync::Yes })?;
+        let can_wait = stream.source == self.own && stream.class != Class::Losses;
+        files.append(lines, if can_wait { Sync::No } else { Sync::Yes })?;
         if stream.source == self.own && stream.class == Class::Writes {
             let before = journal.progress.lock().last;
             journal.recent.lock().extend(before, lines);

@@ -13,7 +13,7 @@ pub(super) const TIME_BYTES: usize = "2026-12-23T19:00:00.000Z".len();
 pub enum Class {
     Writes,
     Refusals,
-    /// Notes about nodes and cells that were removed before their records were known to be copied.
+    /// Notes about unclean ends, and about nodes and cells that were removed before their records were known to be copied.
     Losses,
 }
 

@@ -81,3 +81,29 @@ async fn simultaneous_deletions_share_a_round_that_has_their_records() {
     assert_eq!(first, second);
     assert!(delete("/third").await > second);
 }
+
+#[tokio::test]
+async fn deletions_are_not_folded_and_folded_writes_are_no_gap() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let audit = started(dir.path());
+    for _ in 0..50 {
+        audit.write(record("/v1/vms", 202));
+        audit.write_deletion(record("/v1/projects/shop", 202));
+    }
+    audit.flush(Duration::from_secs(20));
+    assert_eq!(audit.store().positions()[0].1.number, 61);
+    assert_eq!(all(&audit).await.iter().map(|record| record.left_out + 1).sum::<u64>(), 100);
+}
+
+#[tokio::test]
+async fn gap_that_cannot_be_stored_is_reported_and_outlasts_a_clean_end() {
+    let dir = tempfile::tempdir().expect("a directory");
+    let (losses, read) = (dir.path().join("audit-losses.log"), Selection { most: 1, ..Selection::default() });
+    started(dir.path());
+    std::os::unix::fs::symlink("absent/file", &losses).expect("a link");
+    let audit = started(dir.path());
+    assert!(audit.read(read.clone(), false).await.failure.is_some());
+    audit.close(Duration::from_secs(20));
+    std::fs::remove_file(&losses).expect("the link");
+    assert_eq!(started(dir.path()).read(read, false).await.losses.len(), 1);
+}

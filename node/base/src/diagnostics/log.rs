@@ -179,6 +179,12 @@ impl Log {
         }
     }
 
+    /// Whether every line so far is written, or reported as lost.
+    pub fn is_complete(&self) -> bool {
+        let lines = self.lines();
+        lines.waiting.is_empty() && !lines.is_writing && lines.lost == 0
+    }
+
     /// Returns the number of writes after which all lines so far are written.
     fn request_flush(&self) -> u64 {
         let mut lines = self.lines();
