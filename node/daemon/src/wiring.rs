@@ -181,11 +181,17 @@ pub async fn serve(
     systemd::notify(if matches!(end, End::Restart) { NotifyState::Reloading } else { NotifyState::Stopping });
     stop.cancel();
     tasks.close();
-    if tokio::time::timeout(Duration::from_secs(5), tasks.wait()).await.is_err() {
+    let have_ended = tokio::time::timeout(Duration::from_secs(5), tasks.wait()).await.is_ok();
+    if !have_ended {
         tracing::warn!("some tasks did not stop in time");
     }
     app.raft.stop().await;
-    app.audit.flush(log::FLUSH_TIMEOUT);
+    // The record of a request that is still running would be lost, so the log then stays open.
+    if have_ended {
+        app.audit.close(log::FLUSH_TIMEOUT)
+    } else {
+        app.audit.flush(log::FLUSH_TIMEOUT)
+    }
     let _ = std::fs::remove_file(&socket);
     Ok(end)
 }
