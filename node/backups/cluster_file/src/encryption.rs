@@ -4,9 +4,9 @@ use std::io::{Read, Write};
 use std::iter;
 
 use age::{DecryptError, Decryptor, Encryptor, scrypt};
+use holm_passphrase::stored_forms;
 
 use crate::Error;
-use crate::passphrase::unmarked;
 
 /// The first line of every age file.
 pub(crate) const VERSION: &str = "age-encryption.org/v1\n";
@@ -29,14 +29,10 @@ pub(crate) fn encrypt(plain: &[u8], passphrase: &str, work: u8) -> Vec<u8> {
     written.expect("writing to memory cannot fail")
 }
 
-/// Decrypts a whole file. Up to 0.6.0, the byte order mark of a passphrase file became part of the passphrase.
+/// Decrypts a whole file, with any form of the passphrase that a release has used.
 pub(crate) fn decrypt(file: &[u8], passphrase: &str) -> Result<Vec<u8>, Error> {
-    let plain = unmarked(passphrase);
-    let marked = if plain == passphrase { &format!("\u{feff}{plain}") } else { passphrase };
-    match decrypt_exactly(file, plain) {
-        Err(Error::Passphrase) => decrypt_exactly(file, marked),
-        result => result,
-    }
+    let mut results = stored_forms(passphrase).into_iter().map(|form| decrypt_exactly(file, &form));
+    results.find(|result| !matches!(result, Err(Error::Passphrase))).unwrap_or(Err(Error::Passphrase))
 }
 
 pub(crate) fn decrypt_exactly(file: &[u8], passphrase: &str) -> Result<Vec<u8>, Error> {
@@ -83,6 +79,14 @@ mod tests {
         assert_eq!(decrypt(&file, "\u{feff}a b c").unwrap(), b"Holm");
         assert!(matches!(decrypt(&file, "a b"), Err(Error::Passphrase)));
         assert_eq!(decrypt(&encrypt(b"Holm", "\u{feff}", 4), "\u{feff}").unwrap(), b"Holm");
+    }
+
+    #[test]
+    fn passphrase_that_was_stored_decomposed_still_opens() {
+        let file = encrypt(b"Holm", "cafe\u{301}", 4);
+        for given in ["cafe\u{301}", "caf\u{e9}"] {
+            assert_eq!(decrypt(&file, given).unwrap(), b"Holm");
+        }
     }
 
     #[test]

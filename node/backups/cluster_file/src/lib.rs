@@ -68,7 +68,7 @@ impl Backup {
         packed.write_all(snapshot).expect("memory takes all bytes");
         let packed = packed.finish().expect("memory takes all bytes");
         Ok((
-            encryption::encrypt(&packed, passphrase::unmarked(passphrase), work),
+            encryption::encrypt(&packed, &holm_passphrase::normalised(passphrase), work),
             Self { taken_at: at(mtime), state },
         ))
     }
@@ -135,12 +135,12 @@ mod tests {
     }
 
     #[test]
-    fn byte_order_mark_is_not_part_of_a_new_passphrase() {
+    fn new_passphrase_is_normalised() {
         let snapshot = snapshot::encode(&state());
         let (file, _) =
-            Backup::seal_with_work(&snapshot, SystemTime::UNIX_EPOCH, "\u{feff}a b c", 4).unwrap();
-        assert!(encryption::decrypt_exactly(&file, "a b c").is_ok());
-        assert!(Backup::open(&file, "\u{feff}a b c").is_ok());
+            Backup::seal_with_work(&snapshot, SystemTime::UNIX_EPOCH, "\u{feff}cafe\u{301}", 4).unwrap();
+        assert!(encryption::decrypt_exactly(&file, "caf\u{e9}").is_ok());
+        assert!(Backup::open(&file, "\u{feff}cafe\u{301}").is_ok());
     }
 
     #[test]

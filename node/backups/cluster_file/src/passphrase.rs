@@ -4,6 +4,8 @@
 use std::io;
 use std::path::Path;
 
+use holm_passphrase::normalised;
+
 /// The variable that holds a passphrase for programs.
 pub const VARIABLE: &str = "HOLM_BACKUP_PASSPHRASE";
 
@@ -22,11 +24,6 @@ pub enum Error {
     Differ,
 }
 
-/// Removes the byte order mark that some editors put before UTF-8, and that a person cannot type.
-pub(crate) fn unmarked(passphrase: &str) -> &str {
-    passphrase.trim_start_matches('\u{feff}')
-}
-
 /// Reads the passphrase from `file`, else from the variable, else from the terminal; there twice if it `is_new`.
 ///
 /// # Errors
@@ -42,13 +39,16 @@ pub fn read(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
         (None, Err(_)) => {
             let ask = |prompt| rpassword::prompt_password(prompt).map_err(Error::Terminal);
             let passphrase = ask("Passphrase of the backup: ")?;
-            if is_new && !passphrase.is_empty() && ask("Repeat the passphrase: ")? != passphrase {
+            if is_new
+                && !passphrase.is_empty()
+                && normalised(&ask("Repeat the passphrase: ")?) != normalised(&passphrase)
+            {
                 return Err(Error::Differ);
             }
             passphrase
         }
     };
-    let effective = if is_new { unmarked(&passphrase) } else { &passphrase };
+    let effective = if is_new { &normalised(&passphrase) } else { &passphrase };
     match file {
         _ if !effective.is_empty() => Ok(passphrase),
         Some(file) => Err(Error::EmptyFile(file.display().to_string())),

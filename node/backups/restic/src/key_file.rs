@@ -49,11 +49,6 @@ pub fn new_passphrase() -> String {
     random::<30>().chunks(5).map(group).collect::<Vec<String>>().join("-")
 }
 
-/// Removes the byte order mark that some editors put before UTF-8, as restic does with a password file.
-pub fn unmarked(passphrase: &str) -> &str {
-    passphrase.trim_start_matches('\u{feff}')
-}
-
 pub fn seal(key: &MasterKey, passphrase: &str) -> Vec<u8> {
     let mut file = KeyFile {
         created: humantime::format_rfc3339(SystemTime::now()).to_string(),

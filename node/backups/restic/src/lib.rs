@@ -24,6 +24,8 @@ mod tree;
 mod uploader;
 mod writer;
 
+pub use holm_passphrase::normalised;
+
 pub use self::cache::trim_cache;
 pub use self::check::{Checked, Sample, check};
 pub use self::chunks::{ChunkList, chunk_bytes_for, chunk_sizes};
@@ -31,7 +33,7 @@ pub use self::crypto::MasterKey;
 pub use self::error::{Error, Result};
 pub use self::file_reader::{FileReader, Piece};
 pub use self::id::Id;
-pub use self::key_file::{new_passphrase, unmarked};
+pub use self::key_file::new_passphrase;
 pub use self::log::{Log, Records, Step};
 pub use self::prune::{Pruned, could_fit, prune};
 pub use self::reader::Reader;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use holm_passphrase::{normalised, stored_forms};
 use holm_store::{Store, UNFINISHED, is_housekeeping};
 
 use super::{CONFIG, Config, Folder, Repository, to_json};
@@ -9,7 +10,7 @@ use crate::cache::Cache;
 use crate::crypto::{MasterKey, random};
 use crate::error::{Error, Result};
 use crate::id::Id;
-use crate::key_file::{self, unmarked};
+use crate::key_file;
 
 /// As in restic, no more key files are tried.
 pub const KEYS_MAX: usize = 20;
@@ -23,7 +24,7 @@ impl Repository {
         if !this.is_empty()? {
             return Err(Error::NotEmpty(this.place()));
         }
-        let key_file = this.add(Folder::Keys, &key_file::seal(&this.key, unmarked(passphrase)))?;
+        let key_file = this.add(Folder::Keys, &key_file::seal(&this.key, &normalised(passphrase)))?;
         let config = Config { version: 2, id: Id(random()), chunker_polynomial: POLYNOMIAL.to_owned() };
         this.write(CONFIG, &this.key.seal(&to_json(&config)))?;
         Ok((this, key_file))
@@ -54,17 +55,17 @@ impl Repository {
     }
 
     /// Opens a repository with a passphrase. Also returns the id of the key file that it fits.
-    /// Up to 0.6.0, the byte order mark of a passphrase file became part of the passphrase.
     pub fn unlock(store: Arc<dyn Store>, passphrase: &str) -> Result<(Self, Id)> {
-        let plain = unmarked(passphrase);
-        let marked = if plain == passphrase { &format!("\u{feff}{plain}") } else { passphrase };
-        match Self::unlock_exactly(Arc::clone(&store), plain) {
-            Err(Error::Passphrase(_)) => Self::unlock_exactly(store, marked),
-            result => result,
+        let mut result = Err(Error::Passphrase(store.show("")));
+        for form in stored_forms(passphrase) {
+            if matches!(result, Err(Error::Passphrase(_))) {
+                result = Self::unlock_exactly(Arc::clone(&store), &form);
+            }
         }
+        result
     }
 
-    /// As [`Self::unlock`], but a byte order mark makes a difference.
+    /// As [`Self::unlock`], but tries no other form of the passphrase.
     pub fn unlock_exactly(store: Arc<dyn Store>, passphrase: &str) -> Result<(Self, Id)> {
         let mut this = Self { store, key: MasterKey([0; 64]), cache: Cache::default() };
         let config = this.read_small(CONFIG)?.ok_or_else(|| Error::NoRepository(this.place()))?;
@@ -85,7 +86,7 @@ impl Repository {
     /// Lets another passphrase open the repository. Returns the id of its key file, which has been read back.
     pub fn add_key(&self, writer: &str, passphrase: &str) -> Result<Id> {
         self.check_owner(writer)?;
-        let id = self.add(Folder::Keys, &key_file::seal(&self.key, unmarked(passphrase)))?;
+        let id = self.add(Folder::Keys, &key_file::seal(&self.key, &normalised(passphrase)))?;
         if Id::of(&self.download(Folder::Keys, id)?) == id {
             Ok(id)
         } else {
@@ -120,14 +121,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn byte_order_mark_is_not_stored_and_earlier_keys_still_open() {
+    fn passphrase_is_normalised_and_earlier_keys_still_open() {
         let dir = tempfile::tempdir().unwrap();
         let store: Arc<dyn Store> = Arc::new(Directory::open(dir.path()).unwrap());
-        let (repository, new) = Repository::create(store.clone(), "\u{feff}new").unwrap();
-        assert_eq!(Repository::unlock_exactly(store.clone(), "new").map(|(_, key)| key).ok(), Some(new));
+        let (repository, new) = Repository::create(store.clone(), "\u{feff}ne\u{301}w").unwrap();
+        assert_eq!(Repository::unlock_exactly(store.clone(), "n\u{e9}w").map(|(_, key)| key).ok(), Some(new));
 
-        let old = repository.add(Folder::Keys, &key_file::seal(&repository.key, "\u{feff}old")).unwrap();
-        for (given, key) in [("\u{feff}new", new), ("\u{feff}old", old), ("old", old)] {
+        let old =
+            repository.add(Folder::Keys, &key_file::seal(&repository.key, "\u{feff}o\u{308}ld")).unwrap();
+        for (given, key) in [("\u{feff}ne\u{301}w", new), ("\u{feff}o\u{308}ld", old), ("\u{f6}ld", old)] {
             assert_eq!(Repository::unlock(store.clone(), given).map(|(_, key)| key).ok(), Some(key));
         }
     }

@@ -8,7 +8,7 @@ use holm_node_base::app::App;
 use crate::{Basis, Failure, Intent, Result, perform};
 
 pub fn check_passphrase(passphrase: &str) -> Result<()> {
-    if passphrase.chars().count() < PASSPHRASE_MIN {
+    if holm_restic::normalised(passphrase).chars().count() < PASSPHRASE_MIN {
         return Err(Failure::invalid(
             "passphrase",
             format!("must have at least {PASSPHRASE_MIN} characters"),

@@ -66,7 +66,7 @@ fn add_key(
     if !body.revoke_earlier {
         // Repeated attempts must not use up the keys.
         let store = store::open(&connection.location, &store::link(None))?;
-        match Repository::unlock_exactly(store, holm_restic::unmarked(&body.passphrase)) {
+        match Repository::unlock_exactly(store, &holm_restic::normalised(&body.passphrase)) {
             Ok((_, new)) => return Ok(Some(Keys { new, earlier: Vec::new() })),
             Err(Error::Passphrase(_)) if earlier.len() >= KEYS_MAX => return Ok(None),
             Err(Error::Passphrase(_)) => {}

@@ -116,8 +116,9 @@ fn complete_replacement(request: &mut AdoptCellSpare, cell: Option<&Cell>) -> Re
             request.location.is_some(),
             "is required after a theft, because the thief may have sent the cell's last report. It is on the recovery sheet",
         )?;
-        let new = request.new_passphrase.as_deref().map(holm_restic::unmarked);
-        let new = new.filter(|it| Some(*it) != request.passphrase.as_deref().map(holm_restic::unmarked));
+        let new = request.new_passphrase.as_deref().map(holm_restic::normalised);
+        let new =
+            new.filter(|it| Some(it) != request.passphrase.as_deref().map(holm_restic::normalised).as_ref());
         require(
             "new_passphrase",
             new.is_some(),
