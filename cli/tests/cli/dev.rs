@@ -12,6 +12,9 @@ use nix::unistd::Pid;
 use serde_json::Value;
 use tempfile::TempDir;
 
+/// The passphrase of backups, which every command gets.
+pub const PASSPHRASE: &str = "the passphrase of the sheet";
+
 /// A local cluster that is removed when the test ends, even if it fails.
 pub struct Dev {
     pub holm: PathBuf,
@@ -67,6 +70,7 @@ impl Dev {
             .args(args)
             .env_clear()
             .env("HOLMD_NETWORKS", "false")
+            .env("HOLM_BACKUP_PASSPHRASE", PASSPHRASE)
             .env("HOLM_DEV_DIR", self.path())
             .env("HOLM_DEV_FIRST_PORT", self.first_port.to_string())
             .envs(variables.iter().copied())

@@ -31,6 +31,7 @@ pub(super) fn new_node(site: &mut Site) -> NewNode {
             .arg(site.path("new"))
             .arg("--run-dir")
             .arg(site.path("run"));
+        holmd.env("HOLM_BACKUP_PASSPHRASE", crate::dev::PASSPHRASE);
         holmd.env("HOLMD_NETWORKS", "false").envs(site.variables.clone()).current_dir(site.dir.path());
         holmd
     };
