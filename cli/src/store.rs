@@ -1,5 +1,6 @@
 //! Opens the directory or the bucket that the user has named.
 
+mod cipher;
 mod keepalive;
 
 use std::path::Path;
@@ -8,6 +9,7 @@ use std::sync::Arc;
 use holm_store::{Bucket, BucketSettings, Link, S3};
 pub use holm_store::{Directory, File, Store, Upload, is_abandoned, mounts};
 
+pub use self::cipher::Cipher;
 pub use self::keepalive::keep_alive;
 use crate::args::value::duration;
 use crate::error::Error;

@@ -52,7 +52,7 @@ Use `evacuate` only after that node has failed. A root disk without a second cop
 Use `move` at a top, to reach another cell.
 
 For regular backups, let the cluster make them: see `holm backup --help`.
-Use `holm vm backup` for a single copy that this machine writes as plain files.";
+Use `holm vm backup` for a single copy that this machine writes as encrypted files.";
 
 /// `command` must be built, so that it has its `help` command.
 pub fn with_topics(command: Command) -> Command {

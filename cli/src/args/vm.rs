@@ -145,7 +145,8 @@ pub enum Verb {
     Move(Move),
     /// Save a VM's local disks and settings to a directory or an S3-compatible store.
     ///
-    /// The VM keeps running, except for a pause that --max-pause limits.
+    /// The VM keeps running, except for a pause that --max-pause limits. The files are encrypted with a passphrase, which
+    /// you need for a restore. For a plain disk, use `holm vm export`.
     Backup(backup::Backup),
     /// Restore a VM from a backup of this cluster or another one.
     ///

@@ -1,5 +1,6 @@
 //! `holm vm backup` and `holm vm restore` as typed.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
@@ -27,6 +28,10 @@ pub struct Backup {
     /// Keep this many backups of each VM in the destination, and delete older ones.
     #[arg(long, value_name = "N", value_parser = super::value::count)]
     pub keep: Option<u32>,
+    /// Read the passphrase from this file [default: the variable HOLM_BACKUP_PASSPHRASE, a prompt, or without a terminal
+    /// /etc/holm/backup-passphrase].
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
     /// The maximum time for which a guest is paused if its node's file system cannot clone the disk.
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "60s")]
     pub max_pause: Duration,
@@ -42,6 +47,10 @@ pub struct Restore {
     /// you add --project.
     #[arg(value_name = "BACKUP", required_unless_present = "abandon")]
     pub from: Option<String>,
+    /// Read the passphrase from this file [default: the variable HOLM_BACKUP_PASSPHRASE, a prompt, or without a terminal
+    /// /etc/holm/backup-passphrase].
+    #[arg(long, value_name = "FILE", conflicts_with = "abandon")]
+    pub passphrase_file: Option<PathBuf>,
     /// The name of the VM to create, or to overwrite with --replace-disk [default: the name in the backup].
     #[arg(long, value_name = "NAME")]
     pub name: Option<String>,

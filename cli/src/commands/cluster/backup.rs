@@ -109,10 +109,12 @@ pub fn verify(global: &Global, typed: &backup::BackupVerb) -> Result<(), Error> 
 }
 
 pub fn ask(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
-    passphrase::read(file, is_new).map_err(|error| {
-        let hint = if let passphrase::Error::File(_, cause) = &error { file_hint(cause) } else { None };
-        Error::Usage { detail: with_cause(&error), hint: hint.map(str::to_owned) }
-    })
+    passphrase::read(file, is_new).map_err(|error| unreadable_passphrase(&error))
+}
+
+pub fn unreadable_passphrase(error: &passphrase::Error) -> Error {
+    let hint = if let passphrase::Error::File(_, cause) = error { file_hint(cause) } else { None };
+    Error::Usage { detail: with_cause(error), hint: hint.map(str::to_owned) }
 }
 
 fn unusable(file: &Path, error: &holm_backup::Error) -> Error {

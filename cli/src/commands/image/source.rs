@@ -16,7 +16,7 @@ use tokio::sync::mpsc;
 use uuid::Uuid;
 
 use crate::error::Error;
-use crate::store::{self, Store};
+use crate::store::{self, Cipher, Store};
 use crate::{secrets, text_file};
 
 /// Number of bytes in one read.
@@ -42,7 +42,7 @@ enum Origin {
     Input,
     Address(Arc<Download>),
     /// A file beside backups, and the error with which reading it has failed.
-    Stored(Arc<dyn Store>, String, Arc<Mutex<Option<String>>>),
+    Stored(Arc<dyn Store>, Cipher, String, Arc<Mutex<Option<String>>>),
 }
 
 impl Source {
@@ -100,12 +100,12 @@ impl Source {
     ///
     /// # Errors
     /// When it cannot be read.
-    pub fn kept(store: Arc<dyn Store>, name: String, size_bytes: u64) -> io::Result<Self> {
-        let (mut reader, mut head) = (store.open(&name)?, Vec::new());
+    pub fn kept(store: Arc<dyn Store>, cipher: Cipher, name: String, size_bytes: u64) -> io::Result<Self> {
+        let (mut reader, mut head) = (cipher.open(&*store, &name)?, Vec::new());
         reader.by_ref().take(image_kind::LOOKED_AT as u64).read_to_end(&mut head)?;
         let size_bytes = Some(size_bytes);
         Ok(Self {
-            origin: Origin::Stored(store, name, Arc::default()),
+            origin: Origin::Stored(store, cipher, name, Arc::default()),
             name: None,
             size_bytes,
             head,
@@ -143,8 +143,8 @@ impl Source {
                  image to a file, and import that file",
             )),
             Origin::Address(download) => Ok(Box::new(download.body_from(from))),
-            Origin::Stored(store, name, _) => {
-                let mut reader = store.open(name)?;
+            Origin::Stored(store, cipher, name, _) => {
+                let mut reader = cipher.open(&**store, name)?;
                 io::copy(&mut reader.by_ref().take(from), &mut io::sink())?;
                 Ok(reader)
             }
@@ -167,7 +167,7 @@ impl Source {
         }
         let kept_failure = match &self.origin {
             // The store has retried already.
-            Origin::Stored(store, name, failure) => match failure.lock().take() {
+            Origin::Stored(store, _, name, failure) => match failure.lock().take() {
                 Some(error) => {
                     return Err(Error::failed(format!("cannot read {}: {error}", store.show(name))));
                 }

@@ -43,7 +43,7 @@ pub async fn run(cx: &Context, typed: &Restore) -> Result<(), Error> {
         let backup: Backup = cx.client.get(&path::of("backups", reference, "")?).await?;
         return Box::pin(from_repository(cx, &backup, &options, typed.wait)).await;
     }
-    let source = Source::open(cx, from).await?;
+    let source = Source::open(cx, from, typed.passphrase_file.clone()).await?;
     let cx = &in_project(cx, &source.newest().project);
     Box::pin(from_files(cx, typed, &source, options)).await.map_err(|error| explained(cx, error))
 }
@@ -89,7 +89,7 @@ async fn from_files(
     let plan: Box<RestorePlan> = cx.client.dry_run(&target, &body, LOOK, true).await?;
     if !in_cell {
         let cx = &for_project(cx, &plan.project);
-        Box::pin(images::send(cx, source, record, &plan.missing_images)).await?;
+        Box::pin(images::send(cx, source, &entry.kept, &plan.missing_images)).await?;
         if !here.tracks_restores {
             let vm = Box::pin(old_cluster::restore_untracked(cx, typed, source, entry, &body)).await?;
             return follow::report(cx, &vm, &record.taken_at.0, started);

@@ -1,8 +1,9 @@
 //! Encryption with a passphrase, in the [age](https://age-encryption.org/v1) format.
 
-use std::io::{Read, Write};
+use std::io::{BufRead, Read, Write};
 use std::iter;
 
+use age::stream::StreamReader;
 use age::{DecryptError, Decryptor, Encryptor, scrypt};
 use holm_passphrase::stored_forms;
 
@@ -15,14 +16,20 @@ pub(crate) const VERSION: &str = "age-encryption.org/v1\n";
 pub(crate) const WORK: u8 = 17;
 /// A file that needs more work is refused, because it would take gigabytes of memory.
 const WORK_MAX: u8 = 20;
+/// The format encrypts chunks of this size, and adds a tag to each.
+pub(crate) const CHUNK: usize = 64 << 10;
+pub(crate) const TAG: usize = 16;
+
+pub(crate) fn encryptor(passphrase: &str, work: u8) -> Encryptor {
+    let mut recipient = scrypt::Recipient::new(passphrase.into());
+    recipient.set_work_factor(work);
+    Encryptor::with_recipients(iter::once(&recipient as &dyn age::Recipient))
+        .expect("one passphrase is a valid set of recipients")
+}
 
 /// Encrypts `plain` with `passphrase`.
 pub(crate) fn encrypt(plain: &[u8], passphrase: &str, work: u8) -> Vec<u8> {
-    let mut recipient = scrypt::Recipient::new(passphrase.into());
-    recipient.set_work_factor(work);
-    let encryptor = Encryptor::with_recipients(iter::once(&recipient as &dyn age::Recipient))
-        .expect("one passphrase is a valid set of recipients");
-    let written = encryptor.wrap_output(Vec::new()).and_then(|mut writer| {
+    let written = encryptor(passphrase, work).wrap_output(Vec::new()).and_then(|mut writer| {
         writer.write_all(plain)?;
         writer.finish()
     });
@@ -39,30 +46,25 @@ pub(crate) fn decrypt_exactly(file: &[u8], passphrase: &str) -> Result<Vec<u8>, 
     if !crate::is_backup(file) {
         return Err(Error::Foreign);
     }
-    let decryptor = Decryptor::new_buffered(file).map_err(|_| Error::Damaged)?;
-    if !decryptor.is_scrypt() {
-        return Err(Error::Foreign);
-    }
-    let mut identity = scrypt::Identity::new(passphrase.into());
-    identity.set_max_work_factor(WORK_MAX);
-    let mut reader =
-        decryptor.decrypt(iter::once(&identity as &dyn age::Identity)).map_err(|error| match error {
-            DecryptError::DecryptionFailed => Error::Passphrase,
-            DecryptError::ExcessiveWork { .. } => Error::Foreign,
-            _ => Error::Damaged,
-        })?;
+    let mut reader = reader(file, passphrase).map_err(|error| match error {
+        DecryptError::DecryptionFailed => Error::Passphrase,
+        DecryptError::ExcessiveWork { .. } | DecryptError::NoMatchingKeys => Error::Foreign,
+        _ => Error::Damaged,
+    })?;
     let mut plain = Vec::with_capacity(file.len());
     reader.read_to_end(&mut plain).map_err(|_| Error::Damaged)?;
     Ok(plain)
 }
 
+pub(crate) fn reader<R: BufRead>(input: R, passphrase: &str) -> Result<StreamReader<R>, DecryptError> {
+    let mut identity = scrypt::Identity::new(passphrase.into());
+    identity.set_max_work_factor(WORK_MAX);
+    Decryptor::new_buffered(input)?.decrypt(iter::once(&identity as &dyn age::Identity))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    /// The format encrypts chunks of this size, and adds a tag to each.
-    const CHUNK: usize = 64 << 10;
-    const TAG: usize = 16;
 
     #[test]
     fn files_of_every_length_are_read_back() {

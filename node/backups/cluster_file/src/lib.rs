@@ -1,6 +1,8 @@
-//! Backups of a cluster: its whole state, as of one revision, in one encrypted file. See README.md.
+//! Backups of a cluster: its whole state, as of one revision, in one encrypted file. [`key`] encrypts the files of VM
+//! backups in the same format. See README.md.
 
 mod encryption;
+pub mod key;
 pub mod passphrase;
 
 use std::io::{Read, Write};

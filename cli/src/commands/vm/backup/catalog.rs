@@ -4,11 +4,12 @@
 //! of earlier releases have no number. The next numbered backup records their position, and their dates order them only
 //! among themselves.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::{Duration, SystemTime};
 
-use super::record::{BackupRecord, Order, RECORD, join};
+use super::keys::{Keyring, is_permanent};
+use super::record::{BackupRecord, Opened, Order, RECORD, join};
 use crate::store::{File, Store};
 
 /// A date further ahead of this machine's clock is considered wrong.
@@ -35,6 +36,8 @@ pub struct Catalog {
     pub backups: Vec<Entry>,
     /// Folders whose record cannot be read, with the reason.
     pub unreadable: Vec<(String, String)>,
+    /// Folders that need another passphrase, by their sequence number.
+    pub locked: BTreeSet<(u64, String)>,
     /// Backups further down, whose records were not read.
     pub deeper: Vec<String>,
     /// Folders without a record, with their files.
@@ -43,7 +46,7 @@ pub struct Catalog {
 
 impl Catalog {
     /// Reads the backups directly in `group`. If `group` is itself a backup, it is the only entry.
-    pub fn read(store: &dyn Store, group: &str) -> io::Result<Self> {
+    pub fn read(store: &dyn Store, group: &str, keyring: &Keyring) -> io::Result<Self> {
         let mut folders: BTreeMap<String, Vec<File>> = BTreeMap::new();
         for file in store.list(group)? {
             folders.entry(split(&file.name).0.to_owned()).or_default().push(file);
@@ -55,7 +58,7 @@ impl Catalog {
             let is_listed =
                 if is_one { folder == group } else { folder != group && split(&folder).0 == group };
             match (record(&files), is_listed) {
-                (Some(record), true) => catalog.add(store, folder, &files, record.modified)?,
+                (Some(record), true) => catalog.add(store, keyring, folder, &files, record.modified)?,
                 (Some(_), false) => catalog.deeper.push(folder),
                 (None, true) => catalog.incomplete.push((folder, files)),
                 (None, false) => {}
@@ -68,16 +71,20 @@ impl Catalog {
     fn add(
         &mut self,
         store: &dyn Store,
+        keyring: &Keyring,
         folder: String,
         files: &[File],
         stored: Option<SystemTime>,
     ) -> io::Result<()> {
-        match BackupRecord::read(store, &folder) {
-            Ok(kept) => {
+        match BackupRecord::read(store, &folder, keyring) {
+            Ok(Opened::Locked { sequence }) => {
+                self.locked.insert((sequence, folder));
+            }
+            Ok(Opened::Record(kept)) => {
                 let damage = damage(&kept, &folder, files);
                 self.backups.push(Entry {
                     folder,
-                    kept,
+                    kept: *kept,
                     damage,
                     is_order_guessed: false,
                     position: 0,
@@ -87,7 +94,7 @@ impl Catalog {
             Err(error) => match error.kind() {
                 // Another command has deleted the backup since the listing.
                 io::ErrorKind::NotFound => {}
-                io::ErrorKind::InvalidData | io::ErrorKind::PermissionDenied => {
+                _ if is_permanent(&error) => {
                     self.unreadable.push((folder, error.to_string()));
                 }
                 // After a temporary failure the order would be wrong.
@@ -100,10 +107,17 @@ impl Catalog {
     /// The position of a backup that is added to this folder.
     pub fn next_order(&self) -> Order {
         let unnumbered = self.backups.iter().filter(|entry| entry.kept.order.is_none());
+        let last = self.backups.last().map(|last| last.position).max(self.locked.last().map(|last| last.0));
         Order {
-            sequence: self.backups.last().map_or(0, |last| last.position).saturating_add(1),
+            sequence: last.unwrap_or(0).saturating_add(1),
             unnumbered: unnumbered.map(|entry| (split(&entry.folder).1.to_owned(), entry.position)).collect(),
         }
+    }
+
+    /// The latest locked backup, unless it is older than `entry`.
+    pub fn locked_after(&self, entry: Option<&Entry>) -> Option<&str> {
+        let (sequence, folder) = self.locked.last()?;
+        entry.is_none_or(|entry| entry.position <= *sequence).then_some(folder)
     }
 
     /// The latest undamaged backup that `is_wanted`, and warnings about backups that may be newer.
@@ -143,10 +157,11 @@ impl Catalog {
 /// Compares the record with the `files` of its folder.
 pub fn damage(kept: &BackupRecord, folder: &str, files: &[File]) -> Option<String> {
     kept.files().into_iter().find_map(|(name, expected)| {
+        let expected = kept.cipher.stored_bytes(expected.bytes);
         match files.iter().find(|file| file.name == join(folder, &name)) {
             None => Some(format!("{name} is missing")),
-            Some(file) if file.bytes != expected.bytes => {
-                Some(format!("{name} has {} bytes instead of {}", file.bytes, expected.bytes))
+            Some(file) if file.bytes != expected => {
+                Some(format!("{name} has {} bytes instead of {expected}", file.bytes))
             }
             Some(_) => None,
         }

@@ -1,11 +1,13 @@
 //! The images that saved VMs were made from. A place keeps each of them once, in `images/SHA256`, so that another cluster can
-//! make the VMs again. They stay there when backups are deleted.
+//! make the VMs again. They stay there when backups are deleted. An encrypted image is `images/SHA256.ID.age`, and its key
+//! is `images/ID.key.age`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use holm_api::{BackupImage, Image, ProjectListQuery};
 
+use super::keys::{KEY, id_of};
 use super::receive::Writer;
 use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
@@ -13,13 +15,14 @@ use crate::client::path;
 use crate::commands::Context;
 use crate::error::Error;
 use crate::progress::Progress;
-use crate::store::Store;
+use crate::store::{Cipher, Store};
 
 pub const FOLDER: &str = "images";
 
 /// The name of an image's file in the place.
-pub fn file_of(image: &BackupImage) -> String {
-    format!("{FOLDER}/{}", image.sha256)
+pub fn file_of(image: &BackupImage, cipher: &Cipher) -> String {
+    let key = cipher.0.as_ref().map(|key| format!(".{}", id_of(key))).unwrap_or_default();
+    cipher.name(&format!("{FOLDER}/{}{key}", image.sha256))
 }
 
 /// The image files in a store, with their sizes.
@@ -31,8 +34,18 @@ impl Stored {
     }
 
     /// Whether the store holds the image at its full size.
-    pub fn has(&self, image: &BackupImage) -> bool {
-        self.0.get(&file_of(image)) == Some(&image.size_bytes)
+    pub fn has(&self, image: &BackupImage, cipher: &Cipher) -> bool {
+        self.0.get(&file_of(image, cipher)) == Some(&cipher.stored_bytes(image.size_bytes))
+    }
+
+    /// Stores the key of `cipher` for later backups, unless it is there.
+    fn add_key(self, store: &dyn Store, cipher: &Cipher) -> Result<Self, Error> {
+        let Some(key) = &cipher.0 else { return Ok(self) };
+        let name = format!("{FOLDER}/{}.{KEY}", id_of(key));
+        if !self.0.contains_key(&name) {
+            Cipher::default().write(store, &name, key.file()).map_err(cannot("write", store, &name))?;
+        }
+        Ok(self)
     }
 }
 
@@ -40,14 +53,18 @@ impl Stored {
 pub async fn save(
     cx: &Context,
     store: &Arc<dyn Store>,
+    cipher: &Cipher,
     images: &[BackupImage],
     all_projects: bool,
 ) -> Result<(), Error> {
-    let listed = Arc::clone(store);
-    let stored = blocking(move || Stored::read(&*listed).map_err(cannot("read", &*listed, FOLDER))).await?;
+    let (listed, used) = (Arc::clone(store), cipher.clone());
+    let stored = blocking(move || {
+        Stored::read(&*listed).map_err(cannot("read", &*listed, FOLDER))?.add_key(&*listed, &used)
+    })
+    .await?;
     for image in images {
-        let name = file_of(image);
-        if stored.has(image) {
+        let name = file_of(image, cipher);
+        if stored.has(image, cipher) {
             continue;
         }
         let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
@@ -57,7 +74,7 @@ pub async fn save(
         let target = path::of("images", &same.id.to_string(), "/data")?;
         let mut body = cx.client.open(&target).await?.into_body();
         let (progress, mut done) = (Progress::new(), 0);
-        let writer = Writer::begin(store, name, image.size_bytes);
+        let writer = Writer::begin(store, cipher, name, image.size_bytes);
         let received = loop {
             match next_bytes(&mut body).await {
                 Ok(Some(bytes)) => {

@@ -15,7 +15,7 @@ use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
 use crate::error::Error;
 use crate::progress::Progress;
-use crate::store::{Store, Upload};
+use crate::store::{Cipher, Store, Upload};
 
 /// Pieces of the disk that wait to be written.
 const AHEAD: usize = 4;
@@ -26,6 +26,7 @@ pub struct Received {
     pub folder: String,
     pub disk: Option<DiskFile>,
     pub volume_files: Vec<DiskFile>,
+    pub cipher: Cipher,
 }
 
 /// Receives the whole backup of `vm`. Its record is the caller's to write.
@@ -33,8 +34,9 @@ pub async fn receive(
     response: Response<Incoming>,
     vm: &str,
     store: &Arc<dyn Store>,
+    cipher: &Cipher,
 ) -> Result<Received, Error> {
-    let mut receiver = Receiver { vm, store, received: None, current: None };
+    let mut receiver = Receiver { vm, store, cipher, received: None, current: None };
     let Err(error) = receiver.read(response.into_body()).await else {
         return receiver.received.ok_or_else(|| Error::failed("the node did not send the VM's settings"));
     };
@@ -53,6 +55,7 @@ pub async fn receive(
 struct Receiver<'a> {
     vm: &'a str,
     store: &'a Arc<dyn Store>,
+    cipher: &'a Cipher,
     received: Option<Received>,
     current: Option<CurrentDisk>,
 }
@@ -110,9 +113,15 @@ impl Receiver<'_> {
         });
         let folder = folder.await?;
         if let Some(disk_bytes) = backup.disk_bytes {
-            self.begin_disk(format!("{folder}/{DISK}"), None, disk_bytes);
+            self.begin_disk(&format!("{folder}/{DISK}"), None, disk_bytes);
         }
-        self.received = Some(Received { backup, folder, disk: None, volume_files: Vec::new() });
+        self.received = Some(Received {
+            backup,
+            folder,
+            disk: None,
+            volume_files: Vec::new(),
+            cipher: self.cipher.clone(),
+        });
         Ok(())
     }
 
@@ -123,13 +132,18 @@ impl Receiver<'_> {
             .and_then(|received| Some((&received.folder, received.backup.volumes.get(index)?.clone())));
         let (folder, volume) = next.ok_or_else(|| Error::failed("the node sent a volume out of order"))?;
         let name = format!("{folder}/{}", volume_file(index));
-        self.begin_disk(name, Some(volume.name), volume.size_gib << 30);
+        self.begin_disk(&name, Some(volume.name), volume.size_gib << 30);
         Ok(())
     }
 
-    fn begin_disk(&mut self, name: String, volume: Option<String>, disk_bytes: u64) {
+    fn begin_disk(&mut self, name: &str, volume: Option<String>, disk_bytes: u64) {
         // Data that cannot be compressed grows by less than 1 %.
-        let writer = Writer::begin(self.store, name, disk_bytes.saturating_add(disk_bytes / 100));
+        let writer = Writer::begin(
+            self.store,
+            self.cipher,
+            self.cipher.name(name),
+            disk_bytes.saturating_add(disk_bytes / 100),
+        );
         self.current = Some(CurrentDisk { writer, volume, disk_bytes });
     }
 
@@ -170,10 +184,11 @@ pub struct Writer {
 }
 
 impl Writer {
-    pub fn begin(store: &Arc<dyn Store>, name: String, max_bytes: u64) -> Self {
+    pub fn begin(store: &Arc<dyn Store>, cipher: &Cipher, name: String, max_bytes: u64) -> Self {
         let (chunks, receiver) = mpsc::channel(AHEAD);
-        let task = (Arc::clone(store), name.clone());
-        let thread = tokio::task::spawn_blocking(move || write(task.0.create(&task.1, max_bytes)?, receiver));
+        let (target, cipher, file) = (Arc::clone(store), cipher.clone(), name.clone());
+        let thread =
+            tokio::task::spawn_blocking(move || write(cipher.create(&*target, &file, max_bytes)?, receiver));
         Self { chunks, thread, store: Arc::clone(store), name }
     }
 

@@ -10,6 +10,7 @@ use holm_api::BackupVolume;
 
 use super::catalog::{Catalog, Entry, split};
 use super::images::{self, Stored};
+use super::keys::KEY;
 use super::record::{BackupRecord, DISK, RECORD, VOLUME, is_same_vm};
 use crate::output;
 use crate::store::{File, Store, is_abandoned};
@@ -24,6 +25,12 @@ pub fn prune(
     (keep, others): (usize, &[String]),
     deleted: &mut Vec<String>,
 ) -> io::Result<()> {
+    if let Some((_, last)) = earlier.locked.last() {
+        output::warn(&[format!(
+            "--keep neither counts nor deletes backups with another passphrase, such as {}",
+            store.show(last)
+        )]);
+    }
     let images = Stored::read(store)?;
     let last = last_of_excluded_volumes(&earlier.backups, new, others);
     let expired = expired(&earlier.backups, new, &images, keep).into_iter().map(|entry| &entry.folder);
@@ -41,7 +48,7 @@ pub fn prune(
     }
     let is_leftover = |file: &File| {
         let name = split(&file.name).1;
-        [DISK, VOLUME, RECORD].iter().any(|prefix| name.starts_with(prefix))
+        [DISK, VOLUME, RECORD, KEY].iter().any(|prefix| name.starts_with(prefix))
             && file.modified.zip(now).is_some_and(|(changed, now)| is_abandoned(changed, now))
     };
     let abandoned = earlier.incomplete.iter().filter(|(other, files)| {
@@ -56,7 +63,8 @@ pub fn prune(
 
 /// The backups of the VM that are older than its `keep` latest restorable ones.
 fn expired<'a>(earlier: &'a [Entry], new: &BackupRecord, images: &Stored, keep: usize) -> Vec<&'a Entry> {
-    let has_images = |kept: &BackupRecord| kept.backup.images.iter().all(|image| images.has(image));
+    let has_images =
+        |kept: &BackupRecord| kept.backup.images.iter().all(|image| images.has(image, &kept.cipher));
     // A backup without a disk cannot replace one with a disk, so the two kinds are counted separately.
     let is_same_kind = |kept: &BackupRecord| {
         is_same_vm(&kept.backup, &new.backup) && kept.disk.is_some() == new.disk.is_some()

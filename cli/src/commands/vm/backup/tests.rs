@@ -55,7 +55,7 @@ impl Share {
             DiskFile { bytes: 4, sha256: String::new() }
         };
         let volume_files = (0..backup.volumes.len()).map(volume_file).collect();
-        Received { backup, folder, disk, volume_files }
+        Received { backup, folder, disk, volume_files, cipher: Cipher::default() }
     }
 
     fn save(&self, backup: VmBackup, keep: u32) -> String {
@@ -68,7 +68,8 @@ impl Share {
                 .collect::<std::collections::BTreeSet<_>>()
         };
         let before = folders();
-        let Pruned { mut deleted, error } = commit(&self.store, received, Some(keep)).unwrap();
+        let Pruned { mut deleted, error } =
+            commit(&self.store, &Keyring::default(), received, Some(keep)).unwrap();
         assert!(error.is_none());
         deleted.sort();
         assert_eq!(deleted, before.difference(&folders()).cloned().collect::<Vec<_>>());
@@ -76,12 +77,12 @@ impl Share {
     }
 
     fn save_unnumbered(&self, year: u32) {
-        let Received { backup, folder, disk, volume_files } = self.receive(web(year));
-        BackupRecord { backup, disk, volume_files, order: None }.write(&self.store, &folder).unwrap();
+        let Received { backup, folder, disk, volume_files, cipher } = self.receive(web(year));
+        BackupRecord { backup, disk, volume_files, order: None, cipher }.write(&self.store, &folder).unwrap();
     }
 
     fn catalog(&self) -> Catalog {
-        Catalog::read(&self.store, "web").unwrap()
+        Catalog::read(&self.store, "web", &Keyring::default()).unwrap()
     }
 
     /// The years of the backups, oldest backup first.
@@ -222,7 +223,7 @@ fn backup_whose_disk_vanished_fails_and_deletes_nothing() {
     share.save(web(2020), 1);
     let received = share.receive(web(2021));
     share.store.delete(&received.folder).unwrap();
-    let error = commit(&share.store, received, Some(1)).unwrap_err().to_string();
+    let error = commit(&share.store, &Keyring::default(), received, Some(1)).unwrap_err().to_string();
     assert!(error.ends_with("disk.raw.zst is missing"), "{error}");
     assert_eq!(share.years(), [2020]);
 }

@@ -200,7 +200,13 @@ fn candidates(source: &Source, here: &Destination, typed: &Restore, backups: &[&
 fn options(typed: &Restore, here: &Destination, backup: &VmBackup) -> String {
     let project =
         Some(&here.project).filter(|project| *project != DEFAULT_PROJECT || **project != backup.project);
-    let values = [("--name", typed.name.as_ref()), ("--node", typed.node.as_ref()), ("--project", project)];
+    let file = typed.passphrase_file.as_ref().map(|file| file.display().to_string());
+    let values = [
+        ("--name", typed.name.as_ref()),
+        ("--node", typed.node.as_ref()),
+        ("--project", project),
+        ("--passphrase-file", file.as_ref()),
+    ];
     let values =
         values.into_iter().filter_map(|(option, value)| Some(format!(" {option} {}", shell_word(value?))));
     let flags = [(" --replace-disk", typed.replace_disk), (" --off", typed.off)];

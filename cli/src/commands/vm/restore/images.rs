@@ -1,11 +1,12 @@
 //! Sends the images that the cluster lacks, from beside the backup.
 
+use holm_api::ImageKind;
 use holm_api::restores::MissingImage;
-use holm_api::{ImageKind, VmBackup};
 
 use super::source::Source;
 use crate::args::image::{Import, Kind};
 use crate::commands::vm::backup::images::file_of;
+use crate::commands::vm::backup::record::BackupRecord;
 use crate::commands::vm::backup::{blocking, cannot};
 use crate::commands::{Context, image};
 use crate::error::Error;
@@ -15,17 +16,17 @@ use crate::{output, store};
 pub async fn send(
     cx: &Context,
     source: &Source,
-    record: &VmBackup,
+    record: &BackupRecord,
     missing: &[MissingImage],
 ) -> Result<(), Error> {
     for MissingImage { name, sha256, warning } in missing {
         let saved = record.backup.images.iter().find(|saved| saved.sha256 == *sha256);
         let Some((saved, root)) = saved.zip(source.root.clone()) else { continue };
-        let (file, size) = (file_of(saved), saved.size_bytes);
+        let (file, size, cipher) = (file_of(saved, &record.cipher), saved.size_bytes, record.cipher.clone());
         let opened = blocking(move || {
             let store = store::open(&root)?;
             let unreadable = cannot("read", &*store, &file);
-            match image::Source::kept(store, file, size) {
+            match image::Source::kept(store, cipher, file, size) {
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
                 source => source.map(Some).map_err(unreadable),
             }

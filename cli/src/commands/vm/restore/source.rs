@@ -1,5 +1,6 @@
 //! The place that a restore reads: one backup, or a folder with all backups of the VMs that had one name.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use holm_api::VmBackup;
@@ -8,6 +9,7 @@ use holm_api::restore::shell_word;
 
 use crate::commands::Context;
 use crate::commands::vm::backup::catalog::{Catalog, Entry};
+use crate::commands::vm::backup::keys::Keyring;
 use crate::commands::vm::backup::{blocking, cannot};
 use crate::error::Error;
 use crate::output::record::name_among_all;
@@ -26,9 +28,9 @@ pub struct Source {
 }
 
 impl Source {
-    pub async fn open(cx: &Context, place: &str) -> Result<Self, Error> {
+    pub async fn open(cx: &Context, place: &str, passphrase_file: Option<PathBuf>) -> Result<Self, Error> {
         let folder = place.to_owned();
-        let mut opened = blocking(move || Self::of_folder(&folder)).await;
+        let mut opened = blocking(move || Self::of_folder(&folder, passphrase_file.as_deref())).await;
         if let Err(Error::Usage { hint, .. } | Error::Failed { hint, .. }) = &mut opened
             && let Some(command) = command_for_repository(cx, place).await
         {
@@ -38,9 +40,14 @@ impl Source {
         opened
     }
 
-    fn of_folder(place: &str) -> Result<Self, Error> {
+    fn of_folder(place: &str, passphrase_file: Option<&Path>) -> Result<Self, Error> {
         let store = store::open(place)?;
-        let catalog = Catalog::read(&*store, "").map_err(cannot("read", &*store, ""))?;
+        let read =
+            |keyring: &Keyring| Catalog::read(&*store, "", keyring).map_err(cannot("read", &*store, ""));
+        let mut catalog = read(&Keyring::default())?;
+        if !catalog.locked.is_empty() {
+            catalog = read(&Keyring::ask(passphrase_file, false)??)?;
+        }
         let is_one_backup = catalog.backups.iter().any(|entry| entry.folder.is_empty());
         let root = store::above(place, if is_one_backup { 2 } else { 1 });
         let source = Self { store, root, catalog };
@@ -90,6 +97,19 @@ impl Source {
             is_wanted(&entry.kept.backup) && entry.kept.disk.is_some() == needs_disk
         });
         warn(&warnings);
+        // A mistyped passphrase must not bring back older data.
+        if let Some(locked) = self.catalog.locked_after(latest) {
+            let earlier = latest.map(|entry| shell_word(&self.place(&entry.folder)).to_string());
+            let earlier = earlier
+                .map(|it| format!(". To restore an earlier backup instead, name its folder, such as {it}"));
+            return Err(Error::Failed {
+                detail: format!("the passphrase is wrong for the backup {}", self.place(locked)),
+                hint: Some(format!(
+                    "use the passphrase with which it was saved{}",
+                    earlier.unwrap_or_default()
+                )),
+            });
+        }
         if let Some(last) = wanted().next_back().filter(|last| needs_disk && last.kept.disk.is_none()) {
             warn(&[format!("skipped the backup {}: it has no disk", self.place(&last.folder))]);
         }
