@@ -30,9 +30,9 @@ use std::process::Command;
 use holm_testing::{skips_without, until_some};
 
 use crate::cluster::{Cluster as Site, noise, succeeded};
+use crate::dev::PASSPHRASE;
 use crate::s3::minio::{self, Minio};
 
-const PASSPHRASE: &str = "the passphrase of the sheet";
 /// The tests write only this much of each disk.
 const USED_BYTES: usize = 16 << 20;
 
@@ -44,8 +44,7 @@ impl Site {
 
     /// `prepare` runs before the VM is created.
     fn with(nodes: u8, prepare: impl FnOnce(&Self)) -> Option<Self> {
-        let variables =
-            vec![("HOLM_S3_RETRY_FOR", "0s".to_owned()), ("HOLM_BACKUP_PASSPHRASE", PASSPHRASE.to_owned())];
+        let variables = vec![("HOLM_S3_RETRY_FOR", "0s".to_owned())];
         let site = Self { variables, ..Self::down()? };
         site.good(&format!("dev up --nodes {nodes} --hypervisor simulated"));
         prepare(&site);

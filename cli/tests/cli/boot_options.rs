@@ -2,9 +2,10 @@
 
 use std::fs;
 
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::cluster::Cluster;
+use crate::vm_backup::files;
 
 const OPTIONS: &str = "--image disk --kernel linux --initramfs initrd --no-seed --memory 64M";
 
@@ -41,10 +42,10 @@ fn initramfs_and_missing_seed_follow_the_vm() {
     assert_has_options(&site, "copy");
     assert!(site.good("export").contains("initramfs: initrd"));
 
-    fs::create_dir(site.path("out")).unwrap();
+    files::add_quick_key(site.path("out"));
     site.good("vm backup web --to @/out");
     let folder = fs::read_dir(site.path("out/web")).unwrap().next().unwrap().unwrap().path();
-    let record: Value = fs::read_to_string(folder.join("vm.json")).unwrap().parse().unwrap();
+    let record = files::record(&folder);
     assert_eq!(record["format"], 4);
     assert!(
         site.warnings(&format!("vm restore {} --name twin --off", folder.display())).contains("and no seed")

@@ -8,6 +8,7 @@ use holm_api::settings::Settings;
 
 use crate::cluster::Cluster;
 use crate::lost_disks::until;
+use crate::vm_backup::files;
 
 /// Add the option of a new setting here, with a value that is not its default.
 const OPTIONS: &str = "--flavor custom --image disk --kernel linux --initramfs initrd --cmdline quiet --screen --smbios serial=A1 \
@@ -21,9 +22,10 @@ const LEFT_OUT: &[Setting] = &[Node, Zone, Group, SameHost, DifferentHost, Near,
 /// Backs the VM up, because only a backup shows all its settings. Returns them and the backup's folder.
 fn backed_up(site: &Cluster, vm: &str) -> (Settings, String) {
     let out = tempfile::tempdir_in(site.dir.path()).unwrap().keep();
+    files::add_quick_key(&out);
     site.good(&format!("vm backup {vm} --to {}", out.display()));
     let folder = fs::read_dir(out.join(vm)).unwrap().next().unwrap().unwrap().path();
-    let record: VmBackup = serde_json::from_slice(&fs::read(folder.join("vm.json")).unwrap()).unwrap();
+    let record: VmBackup = serde_json::from_slice(&files::read(&folder, "vm.json")).unwrap();
     (
         Settings::of_backup(&record).with_extra_specs(&record.extra_specs).with(InstanceId, ["any"]),
         folder.display().to_string(),

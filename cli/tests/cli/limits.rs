@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::lost_disks::until;
+use crate::vm_backup::files;
 
 fn site() -> Option<Cluster> {
     Cluster::up(1).inspect(|site| drop(site.good("image import @/v1.raw --name v1")))
@@ -59,10 +60,10 @@ fn site_file_sets_and_removes_limits() {
 fn restored_vm_has_the_sockets_of_its_backup() {
     let Some(site) = site() else { return };
     let back_up = |vm: &str| {
-        fs::create_dir_all(site.path("out")).unwrap();
+        files::add_quick_key(site.path("out"));
         site.good(&format!("vm backup {vm} --to @/out"));
         let folder = fs::read_dir(site.path("out").join(vm)).unwrap().next().unwrap().unwrap().path();
-        let record = fs::read_to_string(folder.join("vm.json")).unwrap();
+        let record = files::record(&folder).to_string();
         (folder, record)
     };
     site.good("vm create till --image v1 --memory 64M --disk 1G");
@@ -70,7 +71,7 @@ fn restored_vm_has_the_sockets_of_its_backup() {
     site.good(&format!("vm restore {} --name same", folder.display()));
     assert!(back_up("same").1.contains("\"one_socket\""));
     // Earlier releases do not write the field.
-    fs::write(folder.join("vm.json"), record.replace("\"one_socket\"", "\"unknown\"")).unwrap();
+    files::write_record(&folder, &record.replace("\"one_socket\"", "\"unknown\""));
     site.good(&format!("vm restore {} --name earlier", folder.display()));
     assert!(!back_up("earlier").1.contains("\"one_socket\""));
 }

@@ -15,7 +15,7 @@ use nix::unistd::Pid;
 
 use self::minio::Minio;
 use self::proxy::{Fault, Proxy};
-use crate::vm_backup::Site;
+use crate::vm_backup::{Site, files};
 
 const BACKUP: &str = "vm backup web --to s3://backups/plant --keep 1";
 
@@ -41,6 +41,7 @@ impl Setup {
         *self.proxy.plan.lock() = faults.to_vec();
         let mut command = Command::new(&self.site.dev.holm);
         command.args(args.split(' ')).env_clear().stderr(Stdio::piped());
+        command.env("HOLM_BACKUP_PASSPHRASE", files::PASSPHRASE);
         command.env("HOLM_ENDPOINTS", self.site.dev.nodes()[0]["api"].as_str().expect("dev.json has it"));
         command
             .env("AWS_ENDPOINT_URL", format!("http://{}", self.proxy.address))
@@ -100,7 +101,8 @@ fn backup_and_restore_survive_faults_of_the_store() {
     let mut restore =
         setup.holm("vm restore s3://backups/plant/web --name lost", &[("GET disk.raw", Fault::Cut)]);
     let errors = setup.run(restore.env("HOLM_S3_RETRY_FOR", "0s"), 1);
-    let lost = format!("disk.raw.zst: http://{}: the connection to the store failed", setup.proxy.address);
+    let lost =
+        format!("disk.raw.zst.age: http://{}: the connection to the store failed", setup.proxy.address);
     assert!(errors.contains(&lost) && !errors.contains("holmd"), "{errors}");
 }
 
@@ -116,5 +118,9 @@ fn unfinished_uploads_are_aborted_on_a_signal_and_by_keep() {
     setup.interrupt(Signal::SIGKILL);
     assert_eq!(uploads(), 1);
     setup.run(&mut setup.holm(BACKUP, &[]), 0);
-    assert_eq!((uploads(), objects()), (0, 3), "the disk, the record and the image remain");
+    assert_eq!(
+        (uploads(), objects()),
+        (0, 6),
+        "the four files of the backup remain, and the image with its key"
+    );
 }

@@ -1,6 +1,9 @@
 //! `holm vm backup` and `holm vm restore` with real daemons and the simulated hypervisor, whose VMs have the disks that a test
 //! gives them; and the same with an S3-compatible store where `weed` (SeaweedFS) is installed.
 
+mod encryption;
+pub mod files;
+
 use std::fs;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -25,7 +28,10 @@ pub struct Site {
 
 impl Site {
     pub fn new() -> Option<Self> {
-        let dev = Dev::new()?;
+        Dev::new().map(Self::of)
+    }
+
+    fn of(dev: Dev) -> Self {
         let dir = tempfile::tempdir().expect("there is a temporary directory");
         dev.good(&["dev", "up", "--nodes", "2", "--hypervisor", "simulated"]);
         let site = Self { dev, dir };
@@ -37,7 +43,7 @@ impl Site {
             ["vm", "create", "web", "--image", "debian", "--memory", "64M", "--disk", "1G", "--node", "n1"];
         site.dev.good(&[&create[..], &keys].concat());
         site.write_disk("web", "what the guest wrote");
-        Some(site)
+        site
     }
 
     pub fn path(&self, name: &str) -> String {
@@ -137,13 +143,12 @@ fn vm_comes_back_with_its_disk_settings_and_addresses_after_it_was_deleted() {
 #[test]
 fn old_backups_go_and_damaged_or_unfinished_ones_restore_nothing() {
     let Some(site) = Site::new() else { return };
-    let place = site.path("usb");
-    fs::create_dir(&place).expect("a directory can be made");
+    let place = site.share();
     let folders: Vec<String> = (0..3).map(|_| site.backup(&place, &["--keep", "2"])).collect();
     let is_there: Vec<bool> = folders.iter().map(|folder| Path::new(folder).exists()).collect();
     assert_eq!(is_there, [false, true, true]);
 
-    let disk = Path::new(&folders[2]).join("disk.raw.zst");
+    let disk = Path::new(&folders[2]).join("disk.raw.zst.age");
     let mut bytes = fs::read(&disk).expect("it is there");
     let end = bytes.len() - 1;
     bytes[end] ^= 1;
@@ -163,8 +168,7 @@ fn old_backups_go_and_damaged_or_unfinished_ones_restore_nothing() {
 #[test]
 fn another_cluster_makes_the_vm_from_the_place_alone() {
     let (Some(site), Some(other)) = (Site::new(), Dev::new()) else { return };
-    let place = site.path("usb");
-    fs::create_dir(&place).expect("a directory can be made");
+    let place = site.share();
     let folder = site.backup(&place, &[]);
     other.good(&["dev", "up", "--nodes", "1", "--hypervisor", "simulated"]);
     let said = other.good(&["vm", "restore", &folder]);
@@ -300,25 +304,23 @@ fn backup_of_the_cluster_replaces_no_other_file_and_makes_none_for_a_directory()
 #[test]
 fn backup_dated_in_the_future_is_neither_the_latest_nor_kept_longer() {
     let Some(site) = Site::new() else { return };
-    let place = site.path("usb");
-    fs::create_dir(&place).expect("a directory can be made");
+    let place = site.share();
     let first = site.backup(&place, &[]);
     let future = Path::new(&place).join("web/2099-01-01T020000.000Z");
     fs::rename(first, &future).expect("a folder can be renamed");
-    let record = future.join("vm.json");
-    let mut kept: Value = serde_json::from_slice(&fs::read(&record).expect("a record")).expect("it is JSON");
+    let mut kept = files::record(&future);
     kept["taken_at"] = "2099-01-01T02:00:00.000Z".into();
-    fs::write(record, kept.to_string()).expect("a file can be written");
+    files::write_record(&future, &kept.to_string());
 
     site.write_disk("web", "newer data");
     site.backup(&place, &[]);
     site.dev.good(&["vm", "restore", &format!("{place}/web"), "--name", "copy"]);
     site.assert_disk("copy", "newer data");
 
-    let image = fs::read_dir(site.path("usb/images")).expect("a folder").next().expect("an image");
-    let image = image.expect("it is listed").path();
+    let listed = fs::read_dir(format!("{place}/images")).expect("a folder").flatten().map(|file| file.path());
+    let image = listed.max_by_key(|file| file.as_os_str().len()).expect("the image has the longest name");
     fs::write(&image, "truncated").expect("a file can be written");
     let latest = site.backup(&place, &["--keep", "1"]);
     assert!(Path::new(&latest).exists() && !future.exists());
-    assert_eq!(fs::metadata(image).expect("the image was saved again").len(), 1 << 20);
+    assert_eq!(fs::metadata(image).expect("the image was saved again").len() >> 20, 1);
 }

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::vm_backup::Site;
+use crate::vm_backup::files::{make_plain, record, write_record};
 
 /// A name that is too long to be a serial number.
 const LONG: &str = "logs-of-the-web-server";
@@ -73,11 +74,6 @@ impl Site {
     }
 }
 
-fn record(folder: &str) -> Value {
-    serde_json::from_slice(&fs::read(Path::new(folder).join("vm.json")).expect("a backup"))
-        .expect("it is JSON")
-}
-
 #[test]
 fn new_vm_gets_the_volumes_with_their_names_and_serial_numbers() {
     let Some(site) = Site::with_volumes() else { return };
@@ -136,20 +132,20 @@ fn one_damaged_file_changes_no_disk_and_leaves_no_volume() {
     let (first, second) = (site.save("web", &share), site.save("web", &share));
     site.dev.good(&["vm", "stop", "web", "--force"]);
     site.write_volume("data", "changed");
-    let file = Path::new(&second).join("volume-2.raw.zst");
+    let file = Path::new(&second).join("volume-2.raw.zst.age");
     let mut bytes = fs::read(&file).expect("the volume was saved");
     *bytes.last_mut().expect("a checksum") ^= 1;
     fs::write(&file, bytes).expect("written");
 
     let refusal = site.dev.bad(&["vm", "restore", &second, "--replace-disk"]);
-    assert!(refusal.contains(&format!("volume `{LONG}`")), "{refusal}");
+    assert!(refusal.contains("volume-2.raw.zst.age: the backup is damaged"), "{refusal}");
     assert_eq!(site.read_volume("data").0, "changed");
     site.dev.bad(&["vm", "restore", &second, "--name", "copy"]);
     assert_eq!(site.volume_names(), ["data", LONG]);
 
     fs::remove_file(file).expect("removed");
     let messages = site.restore(&[&format!("{share}/web"), "--replace-disk", "--off"]);
-    assert!(messages.contains("volume-2.raw.zst is missing"), "{messages}");
+    assert!(messages.contains("volume-2.raw.zst.age is missing"), "{messages}");
     assert_eq!(site.read_volume("data").0, "data");
     site.dev.good(&["vm", "backup", "web", "--to", &share, "--keep", "2"]);
     assert!(Path::new(&first).exists(), "a backup without one of its volumes does not count");
@@ -165,12 +161,13 @@ fn old_backup_restores_old_hardware_and_old_clients_are_refused_for_volumes() {
     assert_eq!((&saved["format"], &saved["profile"]), (&json!(1), &json!("current")));
     assert!(saved["vm"].get("tags").is_none(), "earlier releases refuse new fields here");
     saved.as_object_mut().expect("an object").remove("profile");
-    fs::write(Path::new(&folder).join("vm.json"), saved.to_string()).expect("written");
+    write_record(&folder, &saved.to_string());
+    make_plain(&folder);
     site.restore(&[&folder, "--name", "old"]);
     let old = site.vm("old");
     assert_eq!((&old["description"], &old["tags"]), (&json!("the shop"), &json!(["prod"])));
     assert_eq!(old["metadata"], json!({"a": "b"}));
-    assert_eq!(record(&site.save("old", &share))["profile"], "original");
+    assert_eq!(record(site.save("old", &share))["profile"], "original");
 
     site.add_volume("data");
     site.write_volume("data", "kept");

@@ -1,17 +1,17 @@
 //! `holm vm restore` with real daemons: which backup it takes, which identity the guest gets, and which settings it leaves out.
 
 use std::fs;
-use std::path::Path;
 
 use serde_json::{Value, json};
 
 use crate::vm_backup::Site;
+use crate::vm_backup::files::{add_quick_key, record, write_record};
 
 impl Site {
     /// A new directory for backups.
     pub fn share(&self) -> String {
         let place = self.path("nas");
-        fs::create_dir(&place).expect("a directory can be made");
+        add_quick_key(&place);
         place
     }
 
@@ -36,18 +36,13 @@ impl Site {
     }
 }
 
-fn record(folder: &str) -> Value {
-    serde_json::from_slice(&fs::read(Path::new(folder).join("vm.json")).expect("it is a backup"))
-        .expect("it is JSON")
-}
-
 /// Removes the fields that earlier releases did not write.
 fn make_old(folder: &str) {
     let mut record = record(folder);
     for field in ["cluster_id", "order"] {
         record.as_object_mut().and_then(|record| record.remove(field)).expect(field);
     }
-    fs::write(Path::new(folder).join("vm.json"), record.to_string()).expect("it can be written");
+    write_record(folder, &record.to_string());
 }
 
 /// The arguments of the command that `refusal` offers for the VM `id`.
@@ -143,7 +138,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
         assert_ne!(vm["id"], first["id"]);
         assert_eq!((&vm["origin"]["instance_id"], &vm["ports"]), (&first["id"], &first["ports"]));
         site.write_disk("web", text);
-        let saved = record(&site.save("web", &share));
+        let saved = record(site.save("web", &share));
         assert_eq!(saved["instance_id"], first["id"]);
         assert_eq!(saved["vm"]["user_data"], "#cloud-config\npackages: [nginx]\n");
     }
@@ -154,7 +149,7 @@ fn instance_id_survives_repeated_restores_and_a_copy_gets_no_user_data() {
         "{messages}"
     );
     site.assert_disk("copy", "third life");
-    let saved = record(&site.save("copy", &share));
+    let saved = record(site.save("copy", &share));
     assert_eq!((&saved["instance_id"], &saved["vm"]["user_data"]), (&Value::Null, &Value::Null));
 }
 
@@ -170,7 +165,7 @@ fn only_conflicting_items_are_left_out_and_each_is_named() {
     site.create("gone", &["--node", "n1"]);
     site.create("till", &options.split(' ').collect::<Vec<_>>());
     site.write_disk("till", "receipts");
-    let (before, saved) = (site.vm("till"), record(&site.save("till", &share)));
+    let (before, saved) = (site.vm("till"), record(site.save("till", &share)));
     site.dev.good(&["vm", "delete", "till", "gone"]);
     site.dev.good(&["network", "delete", "lab"]);
     site.create("rival", &["--network", "front", "--ip", "10.71.0.7", "--publish", "8443:22"]);

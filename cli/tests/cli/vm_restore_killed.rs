@@ -10,7 +10,7 @@ use std::time::Duration;
 use holm_testing::until_some;
 use serde_json::Value;
 
-use crate::vm_backup::Site;
+use crate::vm_backup::{Site, files};
 
 /// Bytes that the command sends at each step: before the disk, within it, and when it begins to wait.
 const BEFORE_DISK: &[u8] = b"/disk HTTP";
@@ -35,6 +35,7 @@ pub fn kill_at(site: &Site, cut: &'static [u8], args: &[&str]) {
     });
     let mut command = Command::new(&site.dev.holm);
     command.args(["vm", "restore"]).args(args).env_clear().env("HOLM_ENDPOINTS", format!("http://{address}"));
+    command.env("HOLM_BACKUP_PASSPHRASE", files::PASSPHRASE);
     let mut holm = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("holm can be started");
     let connections = has_reached.recv_timeout(Duration::from_secs(120));
     holm.kill().and_then(|()| holm.wait()).expect("holm can be killed");

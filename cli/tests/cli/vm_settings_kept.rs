@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::program::stderr;
-use crate::vm_backup::Site;
+use crate::vm_backup::{Site, files};
 
 impl Site {
     fn run(&self, line: &str) -> String {
@@ -18,7 +18,7 @@ fn restored_vm_has_the_snapshot_schedule_of_its_backup() {
     let Some(site) = Site::new() else { return };
     site.run("snapshot schedule web --every 1d --keep 7 --max-pause 5s");
     let folder = site.save("web", &site.share());
-    let record: Value = serde_json::from_slice(&fs::read(format!("{folder}/vm.json")).unwrap()).unwrap();
+    let record = files::record(&folder);
     assert_eq!(record["format"], 1, "earlier releases can still read the backup");
     site.run("vm delete web");
     site.restore(&[&folder]);

@@ -51,9 +51,11 @@ test('one form puts a VM on the LAN with an address, a password and user data @s
   expect((await cluster.items<Network>('/v1/networks')).map(({ name }) => name).sort()).toEqual(['default', 'lan']);
 
   await expect(pageHead(page)).toContainText('active');
-  const { vm } = JSON.parse(
-    await cluster.sh('mkdir lan-backup && holm vm backup till --to lan-backup >&2 && cat lan-backup/till/*/vm.json'),
-  );
+  // Only a backup shows these settings. Each of its parts has one byte for its kind and four for its length.
+  let parts = await (await page.request.get(new URL('/v1/vms/till/backup?format=6', page.url()).href)).body();
+  const content = (): string => parts.subarray(5, 5 + parts.readUInt32BE(1)).toString();
+  while (!content().startsWith('{"vm":')) parts = parts.subarray(5 + parts.readUInt32BE(1));
+  const { vm } = JSON.parse(content()).vm;
   expect(vm).toMatchObject({ memory_mib: 2048, user_data: '#cloud-config\npackages: [htop]\n' });
   const salt = vm.password_hash.split('$').slice(2, 4).join('$');
   expect(execFileSync('openssl', ['passwd', '-6', '-salt', salt, PASSWORD]).toString().trim()).toBe(vm.password_hash);

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use holm_testing::until_some;
 
 use super::Site;
+use crate::vm_backup::files::{add_quick_key, record};
 
 const OFFSET: u64 = 5 << 20;
 
@@ -190,7 +191,7 @@ fn restore_of_a_deleted_vm_names_its_remaining_volume() {
 #[test]
 fn last_file_backup_stays_when_the_volume_moves_at_once() {
     let Some(site) = recorder() else { return };
-    std::fs::create_dir(site.path("files")).unwrap();
+    add_quick_key(site.path("files"));
     let save = || site.good("vm backup db --to @/files --keep 1 --allow-unmounted");
     save();
     site.good("volume set video --backup off");
@@ -199,7 +200,7 @@ fn last_file_backup_stays_when_the_volume_moves_at_once() {
     save();
     save();
     let folders = std::fs::read_dir(site.path("files/db")).unwrap();
-    let records = folders.map(|it| std::fs::read_to_string(it.unwrap().path().join("vm.json")).unwrap());
+    let records = folders.map(|it| record(it.unwrap().path()).to_string());
     let mut has_video = Vec::from_iter(records.map(|it| it.contains("video")));
     has_video.sort_unstable();
     assert_eq!(has_video, [false, true]);
@@ -208,7 +209,7 @@ fn last_file_backup_stays_when_the_volume_moves_at_once() {
 #[test]
 fn advice_for_a_missing_volume_spares_the_other_disks_and_follows_a_detachment() {
     let Some(site) = recorder() else { return };
-    std::fs::create_dir(site.path("files")).unwrap();
+    add_quick_key(site.path("files"));
     site.good("vm backup db --to @/files --allow-unmounted");
     let video = files(&site)[1].clone();
     std::fs::rename(&video, site.path("away")).unwrap();

@@ -10,6 +10,7 @@ use nix::unistd::Pid;
 use serde_json::{Value, json};
 
 use super::{Site, used};
+use crate::vm_backup::files;
 
 impl Site {
     /// The messages of a command that must succeed.
@@ -27,7 +28,7 @@ impl Site {
     /// Backs the VM up to the repository and to a folder. Returns the backup's id and that folder.
     fn save_twice(&self, vm: &str) -> (String, String) {
         self.good(&format!("backup create {vm}"));
-        fs::create_dir(self.path("usb")).unwrap();
+        files::add_quick_key(self.path("usb"));
         // A short disk is quick to pack and unpack.
         fs::File::options().write(true).open(self.disk(vm)).unwrap().set_len(1 << 20).unwrap();
         let folder = self.good(&format!("vm backup {vm} --to @/usb -o name"));
@@ -37,7 +38,7 @@ impl Site {
     /// Restores the VM `db` from a folder with two requests.
     fn restore_folder_over_rest(&self, folder: &str) {
         let agent = ureq::Agent::from(ureq::Agent::config_builder().proxy(None).build());
-        let record: Value = fs::read_to_string(format!("{folder}/vm.json")).unwrap().parse().unwrap();
+        let record = files::record(folder);
         let body = json!({"record": record, "upload": {"disk": record["disk"]}});
         agent
             .post(self.api_url("/v1/restores"))
@@ -48,7 +49,7 @@ impl Site {
         let upload = agent
             .put(self.api_url("/v1/vms/db/disk"))
             .header("Holm-Sha256", record["disk"]["sha256"].as_str().unwrap());
-        upload.send(&fs::read(format!("{folder}/disk.raw.zst")).unwrap()[..]).unwrap();
+        upload.send(&files::read(folder, "disk.raw.zst")[..]).unwrap();
     }
 }
 
@@ -123,8 +124,7 @@ fn restore_stays_in_the_project_of_its_backup() {
     assert!(!site.good("image list --project beta -o name").contains("private"));
     site.good("backup restore beta/till --project default --off --name again");
 
-    let record = format!("{folder}/vm.json");
-    fs::write(&record, fs::read_to_string(&record).unwrap().replace("\"beta\"", "\"gone\"")).unwrap();
+    files::write_record(&folder, &files::record(&folder).to_string().replace("\"beta\"", "\"gone\""));
     site.bad(&format!("vm restore {folder}"), &["there is no project `gone`", "add --project"]);
     site.bad("vm restore till", &["`holm backup restore beta/till`"]);
     site.bad("vm restore @/nas", &["is a backup repository", "`holm backup restore VM`"]);

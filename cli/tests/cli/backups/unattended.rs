@@ -6,6 +6,7 @@ use holm_testing::until_some;
 use serde_json::{Value, json};
 
 use super::{Site, used};
+use crate::vm_backup::files;
 
 impl Site {
     /// Sends one request to the first node, and returns the status and the body.
@@ -76,10 +77,10 @@ fn deleted_vm_returns_with_its_image_settings_and_password() {
     assert_eq!(vm["ports"][0]["publish"], json!(["8080:80"]));
     assert!(used(&site.disk("till")) == data);
 
-    fs::create_dir(site.path("out")).unwrap();
+    files::add_quick_key(site.path("out"));
     let folder = site.json("vm backup till --to @/out").to_string();
     let record = walk(&site.path("out")).into_iter().find(|file| file.ends_with("vm.json")).expect(&folder);
-    let record: Value = fs::read_to_string(record).unwrap().parse().unwrap();
+    let record = files::record(record.parent().unwrap());
     let hash = record["vm"]["password_hash"].as_str().unwrap();
     let salt = hash.strip_prefix("$6$").unwrap().rsplit_once('$').unwrap().0;
     if !holm_testing::skips_without("the password's hash", &["openssl"]) {

@@ -139,7 +139,7 @@ reads_during() {
 back_up() {
     rm -rf backups
     mkdir backups
-    holm vm backup guest --to backups
+    HOLM_BACKUP_PASSPHRASE=benchmark holm vm backup guest --to backups
 }
 
 # create NAME ADDRESS OPTIONS…

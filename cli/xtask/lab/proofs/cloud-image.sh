@@ -3,6 +3,7 @@
 # address and the name that the VM was given; after a power-off the VM is still the same machine. The VM is then backed
 # up while it runs. Restored, it has its data and SSH host key, and neither it nor a copy runs the user data again.
 source /lab/proof.sh
+export HOLM_BACKUP_PASSPHRASE='only for this proof'
 
 # The VM that is being examined.
 vm=web

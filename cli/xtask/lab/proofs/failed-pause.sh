@@ -2,6 +2,7 @@
 # A guest's volume hangs during a backup, so Cloud Hypervisor's `vm.pause` fails and leaves the guest frozen. Holm shows
 # the VM as paused, with the reason. When the volume responds again the guest runs, although the daemon was killed.
 source /lab/proof.sh
+export HOLM_BACKUP_PASSPHRASE='only for this proof'
 
 explain() {
     holm vm show writer || true

@@ -23,7 +23,7 @@ restart_agent_with_hook() {
 
 backup_is_frozen() {
     on "$node" mkdir -p /root/backups
-    same "frozen backup" "$(on "$node" holm vm backup db --to /root/backups -o json | jq -r 'if type == "array" then .[0] else . end | .frozen')" true
+    same "frozen backup" "$(on "$node" env HOLM_BACKUP_PASSPHRASE=proof holm vm backup db --to /root/backups -o json | jq -r 'if type == "array" then .[0] else . end | .frozen')" true
 }
 
 # interrupt_freeze SIGNAL COUNT: sends the signal to the daemon during the guest's COUNTth freeze.

@@ -2,7 +2,7 @@
 //!
 //! The backups in one place with one passphrase share a key, so that they share their images. Each backup has a copy of the key.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
@@ -111,7 +111,7 @@ pub fn id_of(key: &Key) -> String {
 
 /// The keyring for a backup, and the error with which the command ends if that has no passphrase.
 ///
-/// A timer from before encryption has no passphrase. Its place still holds plain backups, and it continues to write them.
+/// A timer from before encryption has no passphrase. Its place holds only plain backups, and it continues to write them.
 /// Refusing would end a site's backups at an upgrade that may have been unattended.
 pub fn for_backup(store: &dyn Store, file: Option<&Path>) -> Result<(Keyring, Option<Error>), Error> {
     let missing = match Keyring::ask(file, true)? {
@@ -122,7 +122,7 @@ pub fn for_backup(store: &dyn Store, file: Option<&Path>) -> Result<(Keyring, Op
         Err(error) if !is_permanent(&error) => return Err(cannot("read", store, "")(error)),
         listed => listed.unwrap_or_default(),
     };
-    if !has_plain_backup(&files) {
+    if !has_only_plain_backups(&files) {
         return Err(missing.about("no VM was saved"));
     }
     let what = format!("the backups in {} are still written without encryption", store.show(""));
@@ -130,10 +130,8 @@ pub fn for_backup(store: &dyn Store, file: Option<&Path>) -> Result<(Keyring, Op
     Ok((Keyring::default(), Some(Error::Failed { detail, hint })))
 }
 
-fn has_plain_backup(files: &[File]) -> bool {
+fn has_only_plain_backups(files: &[File]) -> bool {
     let folders = |name: &'static str| files.iter().filter_map(move |file| file.name.strip_suffix(name));
-    let encrypted: BTreeSet<_> = folders(KEY).chain(folders(ENCRYPTED_RECORD)).collect();
-    folders(RECORD).any(|folder| {
-        folder.ends_with('/') && folder.matches('/').count() == 2 && !encrypted.contains(folder)
-    })
+    let is_backup = |folder: &str| folder.ends_with('/') && folder.matches('/').count() == 2;
+    folders(RECORD).any(is_backup) && !folders(ENCRYPTED_RECORD).any(is_backup)
 }
