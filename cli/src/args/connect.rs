@@ -40,6 +40,9 @@ pub struct PortForward {
     /// The local address to listen on. With an address other than loopback, other machines can connect too.
     #[arg(long, default_value = "127.0.0.1")]
     pub address: IpAddr,
+    /// Let every user of this machine connect to a loopback address. Otherwise, only you and root can.
+    #[arg(long)]
+    pub any_user: bool,
 }
 
 #[derive(Debug, Args)]

@@ -16,7 +16,7 @@ pub struct Screen {
     /// The name or id of the VM.
     #[arg(required_unless_present = "listen")]
     vm: Option<String>,
-    /// Serve VNC viewers on this port or loopback address instead, without a password [default: 127.0.0.1:5900].
+    /// Serve your own VNC viewers on this port or loopback address instead, without a password [default: 127.0.0.1:5900].
     #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = VNC_PORT)]
     #[arg(conflicts_with_all = ["port", "no_browser", "link"])]
     listen: Option<String>,

@@ -22,7 +22,7 @@ use serde::Deserialize;
 
 use crate::workspace;
 
-/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, release, restic, store` only; `trust ← raft ← raft/sim`.
+/// What each crate may depend on. `model ← api, net, raft, sched, vmm ← node ← sim, jepsen`; `cli → api, backup, macros, release, restic, store, trust` only; `trust ← raft ← raft/sim`.
 const ALLOWED: &[(&str, &[&str])] = &[
     ("base2histogram", &[]),
     ("holm-model-values", &[]),
@@ -76,6 +76,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
             "holm-release",
             "holm-restic",
             "holm-store",
+            "holm-trust",
         ],
     ),
     ("xtask", &[HARNESS, "holm-release", "holm-screen"]),

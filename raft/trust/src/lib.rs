@@ -3,6 +3,7 @@
 mod certificate;
 mod holder;
 mod members;
+mod owner;
 pub mod pairing;
 mod peer;
 mod read_ahead;
@@ -15,6 +16,7 @@ mod trust;
 pub use certificate::{NodeKey, new_authority, next_authority};
 pub use holder::{holder, holder_of};
 pub use members::Members;
+pub use owner::{NotOwner, check_owner};
 pub use peer::{Peer, PeerRelation};
 pub use slots::{BusyGuard, ConnectionSlot, ConnectionSlots};
 pub use stream::{Socket, Stream};

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use std::net::SocketAddr;
 
 use holm_api::session;
+use holm_trust::check_owner;
 use hyper::Method;
 use hyper::header::{AUTHORIZATION, HOST, ORIGIN, SEC_WEBSOCKET_PROTOCOL};
 use hyper::http::request::Parts;
@@ -83,7 +84,7 @@ impl Guard {
 
     fn sign_in(&self, link: Option<&str>, peer: SocketAddr) -> Verdict {
         let is_valid = matches(link, &self.printed_secret)
-            || (matches(link, &self.launch_secret) && is_of_this_user(peer, self.address));
+            || (matches(link, &self.launch_secret) && check_owner(peer, self.address).is_ok());
         if !is_valid {
             return Verdict::NotSignedIn;
         }
@@ -107,16 +108,6 @@ fn matches(sent: Option<&str>, secret: &str) -> bool {
 fn is_page(path: &str) -> bool {
     let has_dots = path.to_ascii_lowercase().replace("%2e", ".").contains("..");
     matches!(path, "/" | "/ui") || (path.starts_with("/ui/") && !has_dots)
-}
-
-/// Whether the socket that is connected from `peer` to `own` belongs to the user of this process.
-fn is_of_this_user(peer: SocketAddr, own: SocketAddr) -> bool {
-    let user = nix::unistd::geteuid().as_raw();
-    let sockets = procfs::net::tcp().unwrap_or_default();
-    // The kernel lists a socket that its process has closed without an inode, and as one of root.
-    sockets
-        .iter()
-        .any(|it| (it.local_address, it.remote_address, it.uid) == (peer, own, user) && it.inode != 0)
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use futures::future::select_all;
+use holm_trust::check_owner;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 
@@ -18,6 +19,7 @@ type Opened = Result<(FromGuest, ToGuest), Error>;
 
 pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
     let mut forwards = Vec::new();
+    let is_owner_only = typed.address.to_canonical().is_loopback() && !typed.any_user;
     for Ports { local, guest } in &typed.ports {
         let address = SocketAddr::new(typed.address, *local);
         let listener = TcpListener::bind(address).await.map_err(|error| cannot_listen(address, &error))?;
@@ -27,7 +29,12 @@ pub async fn run(cx: &Context, typed: &PortForward) -> Result<(), Error> {
             typed.vm
         ));
         let open = move || tunnel::open(cx, &typed.vm, *guest);
-        forwards.push(Box::pin(accept(listener, format!("port {guest} of {}", typed.vm), open)));
+        forwards.push(Box::pin(accept(
+            listener,
+            format!("port {guest} of {}", typed.vm),
+            is_owner_only,
+            open,
+        )));
     }
     tokio::select! {
         (error, ..) = select_all(forwards) => Err(error.into()),
@@ -48,7 +55,12 @@ fn cannot_listen(address: SocketAddr, error: &io::Error) -> Error {
 }
 
 /// Serves connections until the listener fails. An error of one connection is printed after `subject`, and the others continue.
-pub async fn accept<F>(listener: TcpListener, subject: String, open: impl Fn() -> F) -> io::Error
+pub async fn accept<F>(
+    listener: TcpListener,
+    subject: String,
+    is_owner_only: bool,
+    open: impl Fn() -> F,
+) -> io::Error
 where
     F: Future<Output = Opened>,
 {
@@ -56,12 +68,19 @@ where
     loop {
         tokio::select! {
             accepted = listener.accept() => match accepted {
+                Ok((stream, peer)) if is_owner_only && let Err(cause) = require_owner(&stream, peer) => {
+                    note(&format!("{subject}: only you and root can connect, but {cause}"));
+                }
                 Ok((stream, _)) => connections.push(connect(stream, &subject, Box::pin(open()))),
                 Err(error) => return error,
             },
             Some(()) = futures::StreamExt::next(&mut connections) => {}
         }
     }
+}
+
+fn require_owner(stream: &TcpStream, peer: SocketAddr) -> io::Result<()> {
+    check_owner(peer, stream.local_addr()?).map_err(io::Error::other)
 }
 
 async fn connect(mut local: TcpStream, subject: &str, opening: impl Future<Output = Opened>) {

@@ -72,14 +72,13 @@ async fn listen(cx: &Context, vm: &Vm, address: SocketAddr) -> Result<(), Error>
     })?;
     let (subject, target) =
         (format!("the screen of VM {}", vm.full_name()), format!("/v1/vms/{}/screen", vm.id));
-    note(&format!(
-        "connect a VNC viewer to this address. It has no password, so every user of this machine can control {subject}. \
-         Press Ctrl-C to stop"
-    ));
+    note(
+        "connect a VNC viewer to this address. It needs no password, and serves only you and root. Press Ctrl-C to stop",
+    );
     print(&format!("vnc://{}\n", listener.local_addr()?))?;
     let open = || cx.client.upgrade(&target, SCREEN_PROTOCOL);
     tokio::select! {
-        error = port_forward::accept(listener, subject, open) => Err(Error::failed(format!("cannot accept connections: {error}"))),
+        error = port_forward::accept(listener, subject, true, open) => Err(Error::failed(format!("cannot accept connections: {error}"))),
         _ = tokio::signal::ctrl_c() => Ok(()),
     }
 }
