@@ -57,6 +57,8 @@ pub struct Config {
     pub discovered: Vec<(NodeId, String)>,
     /// Whether the host may lack the address `listen`. The node then leads only after [`Handle::set_reachable`].
     pub lacks_address: bool,
+    /// Whether only the user who started this process, and root, may connect.
+    pub is_owner_only: bool,
     pub timing: Timing,
 }
 
@@ -204,7 +206,7 @@ async fn start_member(config: Config) -> Result<Handle, StartError> {
         stopping,
         yielding: AtomicBool::new(false),
     });
-    let tasks = tasks(&core, listener, queue, outgoing, &config.timing);
+    let tasks = tasks(&core, listener, queue, outgoing, &config.timing, config.is_owner_only);
     Ok(Handle::new(core, tasks, peer_addr))
 }
 
@@ -241,6 +243,7 @@ fn tasks(
     queue: read_barrier::Queue,
     outgoing: outbox::Queue,
     timing: &Timing,
+    is_owner_only: bool,
 ) -> JoinSet<()> {
     let share = || Arc::clone(core);
     // As they are on disk: none of the tasks has changed them yet.
@@ -250,7 +253,7 @@ fn tasks(
         let core = share();
         tasks.spawn(async move { essential(name, || core.is_stopping(), task).await });
     };
-    spawn("peer service", server::run(share(), listener).boxed());
+    spawn("peer service", server::run(share(), listener, is_owner_only).boxed());
     spawn("quorum rounds", read::run_rounds(share(), queue).boxed());
     spawn("leases", leases::run(share()).boxed());
     spawn("leadership", leadership::begin::run(share()).boxed());

@@ -264,6 +264,8 @@ fn every_kind_has_a_case() {
         // `networks::isolation` and the model's tests have these.
         "network-not-isolated",
         "network-unencrypted",
+        // `dev::local_accounts` has its case.
+        "cluster-open",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

@@ -43,8 +43,7 @@ pub struct Config {
     /// Directory for sockets; needs a short path, on tmpfs.
     #[serde(default = "default_run_dir")]
     pub run_dir: PathBuf,
-    /// Listen beyond loopback although the cluster is open: nothing is encrypted, and whoever reaches a node controls the
-    /// cluster.
+    /// The cluster may be open: nothing is encrypted, and whoever reaches a node controls the cluster.
     #[serde(default)]
     pub insecure: bool,
     #[serde(default)]

@@ -7,8 +7,9 @@ mod connection;
 mod held_body;
 mod limits;
 mod origin;
-mod plain_text;
+mod owner_only;
 mod proxy;
+mod refusals;
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -29,6 +30,7 @@ pub use self::held_body::HeldBody;
 use self::limits::HEAD_BYTES;
 pub use self::limits::Limits;
 pub use self::origin::Origin;
+pub use self::owner_only::IsOwnName;
 pub use self::proxy::{IsProxy, PROXY_HEADERS, address_text};
 use crate::audit::Audit;
 
@@ -112,7 +114,7 @@ mod tests {
         let router = Router::new().route("/", get(|| async { "well" })).route("/who", get(who));
         let router = router.route("/endless", endless);
         let stop = CancellationToken::new();
-        let remote = Remote { listener, trust: Arc::new(trust) };
+        let remote = Remote { listener, trust: Arc::new(trust), owner_only: None };
         let audit = Audit::unwritten(Path::new(""), Arc::new(Timestamp::default));
         let task = tokio::spawn(serve(remote, router, limits, audit, Arc::new(|_| false), stop.clone()));
         (address, stop, task)

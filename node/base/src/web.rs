@@ -24,6 +24,8 @@ pub use self::tls::ClusterCertificate;
 /// The web page of this node.
 pub struct Web {
     pub page: Page,
+    /// Whether the page and the API serve only the user who started the daemon, and root.
+    pub is_owner_only: bool,
     pub sessions: Arc<Sessions>,
     pub provider: ProviderCalls,
     /// None unless the node serves `web.listen`.

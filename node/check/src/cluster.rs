@@ -7,6 +7,7 @@ use holm_api::sentences::upgrade_state;
 use holm_api::text::count;
 use holm_api::{AccessMode, Health, Node, Role};
 use holm_model::alert::AlertKind;
+use holm_model::open_access::{CAPABILITY, OWNER_ONLY};
 
 use crate::observations::Observations;
 use crate::problems::{confirming, of_kind};
@@ -210,10 +211,13 @@ pub fn clocks(observed: &Observations) -> Finding {
     Finding::new("clocks", Level::Ok, "within 2 s of each other")
 }
 
-/// An open cluster works as configured, so it is a note.
+/// A cluster that an administrator has chosen to leave open is a note.
 pub fn access(observed: &Observations) -> Option<Finding> {
     let access = observed.access.as_ref()?;
-    let is_here = |node: &Node| node.api_addr.starts_with("127.") || node.api_addr.starts_with("[::1]");
+    if of_kind(observed, AlertKind::ClusterOpen).next().is_some() {
+        return None;
+    }
+    let is_private = |node: &Node| node.capabilities.get(CAPABILITY).is_some_and(|it| it == OWNER_ONLY);
     let (level, message) = match access.mode {
         AccessMode::Closed => (Level::Ok, "connections are encrypted, and users need a token"),
         AccessMode::Switching => (
@@ -221,8 +225,8 @@ pub fn access(observed: &Observations) -> Option<Finding> {
             "the cluster is still open, because closing it has not finished. Run `holm access close` to \
              finish",
         ),
-        AccessMode::Open if observed.nodes.iter().all(is_here) => {
-            (Level::Ok, "open, but reachable only from this machine")
+        AccessMode::Open if !observed.nodes.is_empty() && observed.nodes.iter().all(is_private) => {
+            (Level::Ok, "open, but only to its owner and root")
         }
         AccessMode::Open => (
             Level::Note,

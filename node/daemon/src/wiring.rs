@@ -2,6 +2,7 @@
 //! stop leaves running VMs alone.
 
 mod agent;
+mod owner_only;
 mod tasks;
 mod web;
 mod web_name;
@@ -95,6 +96,7 @@ pub async fn serve(
         moved: host.moved,
         discovered: address::members::search_before_start(&config, data_dir).await,
         lacks_address,
+        is_owner_only: config.reboot.is_development,
         boot: Some(holm_vmm::host::boot_id().context("cannot read the host's boot id")?),
         timing,
     });
@@ -166,7 +168,7 @@ pub async fn serve(
     essential(&tasks, &stop, "export of the audit log", holm_node_background::audit_export::run(app.clone()));
     essential(&tasks, &stop, "event log", event_log::run(app.raft.clone(), stop.clone()));
     essential_until_done(&tasks, "removal", log_if_removed(app.clone(), data_dir.to_owned()));
-    hypervisor::close_files(app.hypervisor.as_ref(), data_dir).await;
+    hypervisor::close_files(data_dir);
     systemd::notify(NotifyState::Ready);
 
     let end = tokio::select! {
@@ -228,7 +230,11 @@ fn start_http(
     std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o600))?;
     let (tcp, unix) = (router.clone(), router.clone());
     let limits = listen::Limits::of_this_host();
-    let remote = listen::Remote { listener: api, trust: Arc::clone(app.raft.trust()) };
+    let remote = listen::Remote {
+        listener: api,
+        trust: Arc::clone(app.raft.trust()),
+        owner_only: owner_only::own_names(app),
+    };
     let audit = || app.audit.clone();
     essential(tasks, stop, "REST", listen::serve(remote, tcp, limits, audit(), app.is_proxy(), stop.clone()));
     essential(

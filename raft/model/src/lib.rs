@@ -28,6 +28,7 @@ pub use records::{
 };
 pub use rules::holds;
 pub use rules::lost_disks;
+pub use rules::open_access;
 pub use rules::readiness;
 pub use rules::screen;
 pub use rules::trash_removal;

@@ -22,6 +22,7 @@ pub mod link;
 pub mod lost_disks;
 pub mod migration;
 pub mod names;
+pub mod open_access;
 pub mod pauses;
 pub mod power;
 pub mod power_setup;

@@ -155,6 +155,7 @@ impl Cluster {
             moved: false,
             discovered: Vec::new(),
             lacks_address: false,
+            is_owner_only: false,
             boot: None,
             timing: self.timing.clone(),
         };

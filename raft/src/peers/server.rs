@@ -12,7 +12,7 @@ use futures::StreamExt;
 use futures::future::join_all;
 use holm_model::message_pack;
 use holm_model::{NodeId, Proposal, limits};
-use holm_trust::{ConnectionSlot, ConnectionSlots, Peer, PeerRelation};
+use holm_trust::{ConnectionSlot, ConnectionSlots, Peer, PeerRelation, check_owner};
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, TransferLeaderResponse, VoteRequest,
@@ -60,13 +60,23 @@ type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 type Snapshot = openraft::alias::SnapshotOf<TypeConfig, Bytes>;
 
 /// Accepts and serves connections until the task is aborted.
-pub(crate) async fn run(core: Arc<Core>, listener: Listener) {
+pub(crate) async fn run(core: Arc<Core>, listener: Listener, is_owner_only: bool) {
     let mut connections = JoinSet::new();
     let places = ConnectionSlots::new(STRANGERS);
     loop {
         while connections.try_join_next().is_some() {}
         match listener.accept().await {
             Ok((stream, from)) => {
+                if is_owner_only && let Err(cause) = require_owner(&listener, from) {
+                    let refused = Some(format!("this node serves only its owner and root, but {cause}"));
+                    core.audited.report(AuditedCall {
+                        from,
+                        caller: None,
+                        what: "connect".to_owned(),
+                        refused,
+                    });
+                    continue;
+                }
                 let place = places.enter(from.ip()).await;
                 connections.spawn(serve(Arc::clone(&core), stream, from, place));
             }
@@ -77,6 +87,10 @@ pub(crate) async fn run(core: Arc<Core>, listener: Listener) {
             }
         }
     }
+}
+
+fn require_owner(listener: &Listener, from: SocketAddr) -> io::Result<()> {
+    check_owner(from, listener.local_addr()?).map_err(io::Error::other)
 }
 
 async fn serve(core: Arc<Core>, stream: Stream, from: SocketAddr, place: ConnectionSlot) {

@@ -94,6 +94,7 @@ impl Place {
             moved: false,
             discovered: Vec::new(),
             lacks_address: false,
+            is_owner_only: false,
             boot: None,
             timing: self.timing.clone(),
         }

@@ -194,6 +194,10 @@ pub const TEXTS: &[(&str, &str)] = &[
          vm reboot {vm}`",
     ),
     ("subnet_with_gateway", "{subnet} with the gateway {gateway}"),
+    (
+        "problem_cluster_open",
+        "every account of a node's host can read all disks and control the cluster. Run `holm access close`",
+    ),
     ("problem_causes", "{causes|semicolons}"),
     ("problem_ended", "this problem of {name} has ended"),
 ];

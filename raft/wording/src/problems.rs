@@ -39,6 +39,7 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::NetworkUnencrypted => {
             ("has an unencrypted network", "had an unencrypted network", Run("check"))
         }
+        AlertKind::ClusterOpen => ("is open", "was open", Run("access show")),
         AlertKind::SignInsFailing => {
             ("cannot sign people in", "could not sign people in", Run("access sso show"))
         }

@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::ErrorKind;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -100,6 +101,9 @@ impl DevCluster {
         if self.nodes[at].is_running() {
             return Ok(());
         }
+        let node_dir = self.nodes[at].dir();
+        fs::set_permissions(node_dir, fs::Permissions::from_mode(0o700))
+            .map_err(Error::file("protect", node_dir))?;
         self.provide_run_dir(at, dir)?;
         self.nodes[at].process = Some(daemon::start(holmd, dir, &self.nodes[at], self.hypervisor)?);
         self.write(dir)

@@ -1,7 +1,7 @@
 //! The origins (RFC 6454) whose web pages may send requests to this node.
 //!
-//! A browser names the page behind a request in `Origin`, and a page cannot change that header. `Host` is not compared with
-//! anything: a page that uses DNS rebinding controls it, and other clients may reach a node under any name.
+//! A browser names the page behind a request in `Origin`, and a page cannot change that header. `Origin` is never compared with
+//! `Host`: a page that uses DNS rebinding controls both, and other clients may reach a node under any name.
 
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -23,6 +23,20 @@ enum Host {
     Address(IpAddr),
     /// In lower case.
     Name(String),
+}
+
+impl WebOrigin {
+    /// Whether the host is a loopback address, or a name that browsers resolve to one without DNS (RFC 6761).
+    pub fn is_loopback(&self) -> bool {
+        match &self.host {
+            Host::Address(address) => address.is_loopback(),
+            Host::Name(name) => name.rsplit('.').next() == Some("localhost"),
+        }
+    }
+
+    pub fn has_host_of(&self, other: &Self) -> bool {
+        self.host == other.host
+    }
 }
 
 /// A text that is not an origin.

@@ -144,11 +144,8 @@ fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
     })?))
 }
 
-/// Keeps the users of VMs out of those files of the daemon that are not private from the start. The driver protects the VMs' own.
-pub async fn close_files(driver: &dyn Hypervisor, data_dir: &Path) {
-    if driver.facts().await.kind == HypervisorKind::Simulated || confinement::check().is_err() {
-        return;
-    }
+/// Keeps other users out of those files of the daemon that are not private from the start. The driver protects the VMs' own.
+pub fn close_files(data_dir: &Path) {
     // The history would create its directory only with its first sample.
     let usage = data_dir.join(crate::usage::DIR);
     let closed = std::fs::create_dir_all(&usage).and_then(|()| confinement::close_to_others(&usage));

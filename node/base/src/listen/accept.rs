@@ -13,6 +13,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
 use super::origin::Client;
+use super::owner_only::{IsOwnName, OwnerOnly};
 
 /// A connection that was accepted, and is not ready for requests before its client has said something.
 pub type Opening<S> = BoxFuture<'static, io::Result<(S, Client)>>;
@@ -31,6 +32,8 @@ pub trait Accept: Send + 'static {
 pub struct Remote {
     pub listener: TcpListener,
     pub trust: Arc<Trust>,
+    /// Set if only the user who started the daemon, and root, may connect.
+    pub owner_only: Option<IsOwnName>,
 }
 
 /// Clients of the web name and of `web.listen`. They always use TLS with the certificate for browsers, and are never nodes.
@@ -38,6 +41,8 @@ pub struct Browsers {
     pub listener: TcpListener,
     pub tls: TlsAcceptor,
     pub trust: Arc<Trust>,
+    /// Set if only the user who started the daemon, and root, may connect.
+    pub owner_only: Option<IsOwnName>,
 }
 
 /// Ends a connection whose client has been unreachable for two minutes. Otherwise a node that waits for bytes over a cut link, as a
@@ -49,23 +54,27 @@ fn keep_alive(stream: &TcpStream) -> nix::Result<()> {
     setsockopt(stream, sockopt::TcpKeepCount, &6)
 }
 
-async fn accept_tcp(listener: &TcpListener) -> io::Result<(TcpStream, SocketAddr)> {
+async fn accept_tcp(
+    listener: &TcpListener,
+    owner_only: Option<IsOwnName>,
+) -> io::Result<(TcpStream, SocketAddr, Option<OwnerOnly>)> {
     let (stream, address) = listener.accept().await?;
     stream.set_nodelay(true)?;
     keep_alive(&stream)?;
-    Ok((stream, address))
+    let own = stream.local_addr()?;
+    Ok((stream, address, owner_only.map(|names| OwnerOnly::new(address, own, names))))
 }
 
 impl Accept for Remote {
     type Stream = holm_trust::Stream<TcpStream>;
 
     async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
-        let (stream, address) = accept_tcp(&self.listener).await?;
+        let (stream, address, owner_only) = accept_tcp(&self.listener, self.owner_only.clone()).await?;
         let trust = Arc::clone(&self.trust);
         let opening = async move {
             let stream = trust.accept(stream).await?;
             let peer = stream.peer();
-            Ok((stream, Client::Remote { address, peer, trust }))
+            Ok((stream, Client::Remote { address, peer, trust, owner_only }))
         };
         Ok((Some(address), Box::pin(opening)))
     }
@@ -75,10 +84,13 @@ impl Accept for Browsers {
     type Stream = Box<TlsStream<TcpStream>>;
 
     async fn accept(&mut self) -> io::Result<Accepted<Self::Stream>> {
-        let (stream, address) = accept_tcp(&self.listener).await?;
+        let (stream, address, owner_only) = accept_tcp(&self.listener, self.owner_only.clone()).await?;
         let (handshake, trust) = (self.tls.accept(stream), Arc::clone(&self.trust));
         let opening = async move {
-            Ok((Box::new(handshake.await?), Client::Remote { address, peer: Peer::Encrypted(None), trust }))
+            Ok((
+                Box::new(handshake.await?),
+                Client::Remote { address, peer: Peer::Encrypted(None), trust, owner_only },
+            ))
         };
         Ok((Some(address), Box::pin(opening)))
     }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use axum::http::Response;
+use holm_api::Code;
 use holm_trust::ConnectionSlot;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -25,8 +26,8 @@ use super::accept::Opening;
 use super::held_body::HeldBody;
 use super::limits::HEAD_BYTES;
 use super::origin::Client;
-use super::plain_text;
 use super::proxy::{Forwarded, IsProxy, PROXY_HEADERS, address_text};
+use super::refusals;
 use crate::audit::{Audit, Record};
 
 /// Longest wait for the end of an answer whose connection has lost its place.
@@ -80,6 +81,12 @@ impl Connection {
             let kept = self.place.keep();
             let forwarded = self.from.and_then(|from| Forwarded::of(request.headers(), from, &self.is_proxy));
             let answer = match client.origin(forwarded) {
+                _ if let Some((detail, hint)) =
+                    client.owner_only().and_then(|it| it.refusal(request.headers())) =>
+                {
+                    self.refuse(403, &detail);
+                    Err(refusals::problem(Code::Forbidden, detail, hint))
+                }
                 Some(origin) => {
                     request.extensions_mut().insert(origin);
                     Ok(router.call(request))
@@ -88,7 +95,7 @@ impl Connection {
                     // A proxy that ends TLS would repeat the same request after a redirect.
                     let is_direct = !PROXY_HEADERS.iter().any(|name| request.headers().contains_key(*name));
                     let may_redirect = is_direct || forwarded.is_some_and(|it| it.is_https == Some(false));
-                    let redirect = plain_text::redirect(&request).filter(|_| may_redirect);
+                    let redirect = refusals::redirect(&request).filter(|_| may_redirect);
                     Err(redirect.unwrap_or_else(|| self.refuse_plain_text(&request, forwarded)))
                 }
             };
@@ -135,7 +142,7 @@ impl Connection {
     }
 
     fn refuse_plain_text(&self, request: &Request<Incoming>, forwarded: Option<Forwarded>) -> Response<Body> {
-        let refusal = plain_text::refusal();
+        let refusal = refusals::plain_text();
         self.audit.write(Record {
             from: forwarded.map(|it| it.address).or(self.from).map(address_text).unwrap_or_default(),
             method: request.method().to_string(),

@@ -7,6 +7,7 @@ use holm_model::NodeId;
 use holm_model::secret::Digest;
 use holm_trust::{Peer, PeerRelation, Trust};
 
+use super::owner_only::OwnerOnly;
 use super::proxy::Forwarded;
 
 /// The source of a request. Every request has it as an extension.
@@ -21,16 +22,22 @@ pub enum Origin {
 }
 
 /// The other end of a connection.
-#[derive(Clone, Debug)]
 pub enum Client {
     Local,
-    Remote { address: SocketAddr, peer: Peer, trust: Arc<Trust> },
+    Remote { address: SocketAddr, peer: Peer, trust: Arc<Trust>, owner_only: Option<OwnerOnly> },
 }
 
 impl Client {
+    pub fn owner_only(&self) -> Option<&OwnerOnly> {
+        match self {
+            Self::Local => None,
+            Self::Remote { owner_only, .. } => owner_only.as_ref(),
+        }
+    }
+
     /// The origin of the client's next request. None if that is plain text and the cluster is closed.
     pub fn origin(&self, forwarded: Option<Forwarded>) -> Option<Origin> {
-        let Self::Remote { address, peer, trust } = self else { return Some(Origin::Local) };
+        let Self::Remote { address, peer, trust, .. } = self else { return Some(Origin::Local) };
         let encrypted = forwarded.and_then(|it| it.is_https).unwrap_or(*peer != Peer::Plain);
         let node = match trust.standing(peer) {
             // Not a node that this one has yet to hear of: REST believes what a node says of its callers.

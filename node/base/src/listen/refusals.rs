@@ -1,7 +1,7 @@
-//! The response to a request without TLS in a closed cluster.
+//! The responses to requests that never reach the router.
 
 use axum::body::Body;
-use axum::http::{Request, Response, StatusCode, header};
+use axum::http::{HeaderValue, Request, Response, StatusCode, header};
 use holm_api::problem::MEDIA_TYPE;
 use holm_api::{Code, Problem};
 use uuid::Uuid;
@@ -15,32 +15,40 @@ pub fn redirect<B>(request: &Request<B>) -> Option<Response<Body>> {
     response.header(header::LOCATION, format!("https://{host}{path}")).body(Body::empty()).ok()
 }
 
-pub fn refusal() -> Response<Body> {
-    let code = Code::UpgradeRequired;
+/// The response to a request without TLS in a closed cluster.
+pub fn plain_text() -> Response<Body> {
+    let mut response = problem(
+        Code::UpgradeRequired,
+        "this cluster is closed and accepts only TLS connections".to_owned(),
+        "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login. \
+         A reverse proxy must be a `--trusted-proxy` of `holm access web set`, and must send `X-Forwarded-Proto: https`",
+    );
+    response.headers_mut().insert(header::UPGRADE, HeaderValue::from_static("TLS/1.3"));
+    response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("upgrade, close"));
+    response
+}
+
+/// A refusal that ends its connection.
+pub fn problem(code: Code, detail: String, hint: &str) -> Response<Body> {
     let problem = Problem {
         kind: format!("urn:holm:problem:{code}"),
         title: code.title().to_owned(),
         status: code.status(),
         code,
-        detail: "this cluster is closed and accepts only TLS connections".to_owned(),
+        detail,
         field: None,
         request_id: Uuid::now_v7().to_string(),
         message_code: None,
         message_args: None,
         field_error: None,
         next_actions: Vec::new(),
-        hint: Some(
-            "run `holm login` with a login from `holm access token create NAME --role ROLE`. Root on a node needs no login. \
-             A reverse proxy must be a `--trusted-proxy` of `holm access web set`, and must send `X-Forwarded-Proto: https`"
-                .to_owned(),
-        ),
+        hint: Some(hint.to_owned()),
         quota: None,
     };
     Response::builder()
         .status(code.status())
         .header(header::CONTENT_TYPE, MEDIA_TYPE)
-        .header(header::UPGRADE, "TLS/1.3")
-        .header(header::CONNECTION, "upgrade, close")
+        .header(header::CONNECTION, "close")
         .body(Body::from(serde_json::to_vec(&problem).expect("a problem is plain data")))
         .expect("the status and the headers are constants")
 }

@@ -390,7 +390,11 @@ fn an_open_cluster_is_a_note_with_the_way_to_close_it() {
     for node in &mut observed.nodes {
         node.api_addr = "127.0.0.1:17460".into();
     }
-    assert_eq!(of(&observed, "access"), [(Level::Ok, "open, but reachable only from this machine".into())]);
+    assert_eq!(of(&observed, "access"), [(Level::Note, message.into())]);
+    for node in &mut observed.nodes {
+        node.capabilities.insert("open_access".into(), "owner-only".into());
+    }
+    assert_eq!(of(&observed, "access"), [(Level::Ok, "open, but only to its owner and root".into())]);
     observed.access = None;
     assert_eq!(of(&observed, "access"), [], "an older cluster says nothing of it");
 }

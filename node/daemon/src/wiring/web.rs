@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use axum::Router;
+use holm_model::open_access;
 use holm_model::web_service::{LISTEN, SETTINGS_ERROR};
 use holm_node_base::app::Shared;
 use holm_node_base::config::Config;
@@ -29,10 +30,17 @@ pub fn open(config: &Config, data_dir: &Path, page: Page, lacks_address: bool) -
         None
     });
     facts.extend(config.web.listen.filter(|_| opened.is_some()).map(|address| (LISTEN, address.to_string())));
+    let is_owner_only = config.reboot.is_development;
+    let choice = match (is_owner_only, config.insecure) {
+        (true, _) => Some(open_access::OWNER_ONLY),
+        (false, true) => Some(open_access::INSECURE),
+        (false, false) => (!config.is_exposed()).then_some(open_access::NOT_CHOSEN),
+    };
+    facts.extend(choice.map(|it| (open_access::CAPABILITY, it.to_owned())));
     let (certificate, listener) = opened.unzip();
     let sessions = Sessions::open(&config.run_dir);
     let provider = ProviderCalls::default();
-    (Web { page, sessions, provider, certificate, facts: watch::Sender::new(facts) }, listener)
+    (Web { page, is_owner_only, sessions, provider, certificate, facts: watch::Sender::new(facts) }, listener)
 }
 
 fn bind(

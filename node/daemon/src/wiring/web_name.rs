@@ -15,6 +15,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tokio_util::task::TaskTracker;
 
+use super::owner_only::own_names;
 use super::tasks::essential;
 
 /// Time between two attempts to open a port that is in use.
@@ -105,7 +106,7 @@ pub fn serve(
     tasks: &TaskTracker,
     stop: &CancellationToken,
 ) {
-    let browsers = Browsers { listener, tls, trust: app.raft.trust().clone() };
+    let browsers = Browsers { listener, tls, trust: app.raft.trust().clone(), owner_only: own_names(app) };
     let api = Limits::of_this_host();
     let limits = Limits { connections: api.connections / 4, ..api };
     essential(

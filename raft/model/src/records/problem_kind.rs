@@ -120,4 +120,5 @@ kinds! {
     TrashEvicted: "trash-evicted", Warning, "disks", KeptTrash;
     NetworkNotIsolated: "network-not-isolated", Warning, "access", SafeNetworks;
     NetworkUnencrypted: "network-unencrypted", Warning, "access", SafeNetworks;
+    ClusterOpen: "cluster-open", Critical, "access", HostDefaults;
 }

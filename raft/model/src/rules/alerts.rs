@@ -107,6 +107,7 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::LvmUnfiltered => &[Rule::Node(nodes::lvm_unfiltered)],
         Kind::NetworkNotIsolated => &[Rule::Cluster(networks::not_isolated)],
         Kind::NetworkUnencrypted => &[Rule::Cluster(networks::unencrypted)],
+        Kind::ClusterOpen => &[Rule::Cluster(access::open_by_default)],
         Kind::SignInsFailing => &[Rule::Cluster(access::failing_sign_ins)],
         Kind::AuditExportFailing => &[Rule::Cluster(access::failing_export)],
         Kind::AlertsFailing => &[Rule::Cluster(failing_targets)],

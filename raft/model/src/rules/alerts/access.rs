@@ -1,9 +1,14 @@
-//! The problems of single sign-on and of the export of the audit log. Nodes report them among their capabilities.
+//! The problems of an open cluster, of single sign-on and of the export of the audit log. Nodes report them among their capabilities.
 
+use crate::rules::open_access::is_open_by_default;
 use crate::rules::web_service::{AUDIT_COPY_ERROR, AUDIT_EXPORT_ERROR, SIGN_IN_ERROR, fact, sign_in_stamp};
 use crate::state::replicated::State;
 use crate::values::codes;
 use crate::values::message::Message;
+
+pub fn open_by_default(state: &State) -> Vec<Message> {
+    Vec::from_iter(is_open_by_default(state).then(codes::problem_cluster_open))
+}
 
 pub fn failing_sign_ins(state: &State) -> Vec<Message> {
     let Some(stamp) = sign_in_stamp(&state.access) else { return Vec::new() };

@@ -74,6 +74,7 @@ codes! {
     problem_lease_outdated(vm, network);
     subnet_with_gateway(subnet, gateway);
     problem_target_failing(target, cause);
+    problem_cluster_open();
     problem_causes(causes);
     problem_ended(name);
 }
