@@ -88,6 +88,8 @@ def run_tests(tree: Path, programs: Path, selection: list[str], log_name: str) -
     # The sweeps take a sample, because the current tests already run them completely.
     env.pop("HOLM_TEST_FULL", None)
     env |= {"CARGO_MANIFEST_DIR": str(tree / "cli"), "INSTA_WORKSPACE_ROOT": str(tree), "INSTA_UPDATE": "no"}
+    # The harnesses of releases up to 0.7.0 expect an open cluster from a plain `holmd init`.
+    env["HOLMD_INSECURE"] = "true"
     # A leaked daemon would keep a pipe open forever.
     log = tree / KEPT / log_name
     print(f"Running {len(listed)} tests. Their output is in {log}.", flush=True)

@@ -55,7 +55,7 @@ def record(cluster: Cluster) -> None:
     # Later builds must then read the older kinds of records from a snapshot, and replay the new commands from the log.
     force_snapshot(cluster)
     cluster.run_commands(latest / releases.COMMANDS)
-    cluster.add_node(CELL_NODE, "init", "--cluster", "berlin")
+    cluster.add_node(CELL_NODE, "init", "--insecure", "--cluster", "berlin")
     cluster.run("bash", "-x", releases.HERE / "prepare.sh", HOLM_BACKUP_PASSPHRASE=PASSPHRASE)
     (cluster.home / "responses").mkdir()
     for route in ROUTES:

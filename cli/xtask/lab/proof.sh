@@ -38,9 +38,9 @@ until_so() {
     echo "$what"
 }
 
-# Makes this host the only node of a cluster.
+# Makes this host the only node of a cluster. The arguments are options of `holmd init`.
 start_node() {
-    run holmd init --cluster lab --name host1
+    run holmd init --cluster lab --name host1 "$@"
     run_daemon
 }
 

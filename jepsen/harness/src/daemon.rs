@@ -207,7 +207,7 @@ impl Daemon {
         self.prepare(&["join", token])
     }
 
-    /// Calls `holmd init` or `holmd join` with `words`, and the name, addresses and folder of this node.
+    /// Calls `holmd init` or `holmd join` with `words`, and the name, addresses and folder of this node. A new cluster is open.
     ///
     /// # Errors
     /// When the command fails; with its error message.
@@ -215,7 +215,7 @@ impl Daemon {
         let output = self
             .command()
             .args(words)
-            .args(self.place.iter().map(|_| "--insecure"))
+            .arg("--insecure")
             .args(["--name", &self.name])
             .args(["--peer-listen", &self.addresses.peer.to_string()])
             .args(["--api-listen", &self.addresses.api.to_string()])

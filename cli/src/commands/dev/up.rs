@@ -143,6 +143,8 @@ async fn prepare(cluster: &mut DevCluster, at: usize, dir: &Path, holmd: &Path) 
     fs::create_dir_all(&node.data_dir).map_err(Error::file("create", &node.data_dir))?;
     let verb: &[&str] = if at == 0 { &["init", "--cluster", "dev"] } else { &["join"] };
     let mut args: Vec<String> = verb.iter().map(|&word| word.into()).collect();
+    // The cluster needs no token, because its daemons serve only their owner.
+    args.push("--insecure".into());
     args.extend(["--data-dir".into(), node.data_dir.display().to_string()]);
     args.extend(["--name".into(), node.name.clone()]);
     args.extend(["--peer-listen".into(), node.peer.clone(), "--api-listen".into(), node.api.clone()]);

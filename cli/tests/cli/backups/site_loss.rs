@@ -36,7 +36,7 @@ pub(super) fn new_node(site: &mut Site) -> NewNode {
         holmd
     };
     let init = format!(
-        "init --restore state --name new1 --api-listen {} --peer-listen {}",
+        "init --insecure --restore state --name new1 --api-listen {} --peer-listen {}",
         addresses.api, addresses.peer
     );
     assert!(succeeded(&init, holmd(&init).output().unwrap()).contains("holm backup restore --all"));

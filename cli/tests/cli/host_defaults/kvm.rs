@@ -35,7 +35,10 @@ fn new_host_without_kvm_takes_no_vm_but_can_be_a_top() {
     let mut top = Site::new(&publisher, 1);
     let host = &mut top.hosts[0];
     host.stop();
-    host.shell(&format!("rm -r data; holmd init --name n1 --address {}", host.addresses.peer.ip()));
+    host.shell(&format!(
+        "rm -r data; holmd init --insecure --name n1 --address {}",
+        host.addresses.peer.ip()
+    ));
     hide_hypervisor(host);
     host.start_with(&["run", "--hypervisor", "auto"]);
     top.until_node("n1", true);

@@ -50,7 +50,7 @@ impl Site {
         let mut site = Self { hosts: Vec::new(), addresses, files: publisher.dir().to_owned(), scratch };
         let host = site.add_host();
         host.namespace = namespace;
-        host.shell(&format!("holmd init --name n1 --address {}", host.addresses.peer.ip()));
+        host.shell(&format!("holmd init --insecure --name n1 --address {}", host.addresses.peer.ip()));
         host.start();
         site.until_node("n1", true);
         site
@@ -71,7 +71,7 @@ impl Site {
         let host = self.add_host();
         let address = host.addresses.peer.ip();
         host.shell(&format!(
-            "holmd join --seed {seed} --name {name} --address {address} --timeout 2m {options}"
+            "holmd join --insecure --seed {seed} --name {name} --address {address} --timeout 2m {options}"
         ));
         host.start();
         self.until_node(&name, true);

@@ -58,7 +58,7 @@ pub(super) fn restore_stopped(cluster: &Cluster) -> String {
         .env("HOLMD_SIMULATE_DISKS", "true")
         .env("HOLMD_NETWORKS", "false")
         .current_dir(cluster.dir.path());
-    init.args(["init", "--restore", "state.holm", "--passphrase-file", "passphrase"]);
+    init.args(["init", "--insecure", "--restore", "state.holm", "--passphrase-file", "passphrase"]);
     for (option, key) in
         [("--data-dir", "data_dir"), ("--name", "name"), ("--peer-listen", "peer"), ("--api-listen", "api")]
     {

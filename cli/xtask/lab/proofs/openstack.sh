@@ -28,7 +28,7 @@ is_active() {
     [ "$(api GET "/compute/v2.1/servers/$server" | jq -r .server.status)" = ACTIVE ]
 }
 
-start_node
+start_node --insecure
 run holm openstack enable
 secret=$(holm openstack config lab --role administrator -o json | jq -r .clouds.holm.auth.application_credential_secret)
 token=$(jq -n --arg secret "$secret" '{auth: {identity: {methods: ["password"], password: {user: {name: "lab", password: $secret}}}}}' |

@@ -71,7 +71,7 @@ vms:
     readiness: {port: 80, path: /health, timeout: "\${timeout}"}
 SITE
 
-start_node
+start_node --insecure
 export HOLM_DEV_DIR=/root/top
 HOLMD_NETWORKS=false holm dev up --nodes 1 --hypervisor simulated >/dev/null
 top_address=$(jq -r '.nodes[0].api' top/dev.json)

@@ -177,7 +177,7 @@ flood_guest() {
     same "boots of the tiny guest" "$(holm vm log deaf | grep -ac 'Holm test guest')" 1
 }
 
-start_node
+start_node --insecure
 api=$(holm node show host1 -o json | jq -r .api_addr)
 create_guest
 type_commands

@@ -40,7 +40,10 @@ pub fn measure(
     took("check of the backup", "", cluster.holm(&["cluster", "backup", "verify"])?.arg(&file))?;
     let (addresses, dir) = (address::pick(1)?[0], cluster.scratch().join("restored"));
     let mut init = Command::new(&programs.holmd);
-    init.args(["init", "--name", "restored", "--restore"]).arg(&file).arg("--data-dir").arg(&dir);
+    init.args(["init", "--insecure", "--name", "restored", "--restore"])
+        .arg(&file)
+        .arg("--data-dir")
+        .arg(&dir);
     init.args(["--peer-listen", &addresses.peer.to_string(), "--api-listen", &addresses.api.to_string()]);
     took("restore", "`holmd init --restore`", &mut init)?;
 

@@ -61,7 +61,8 @@ struct Seen {
 fn restored(programs: &Programs, folder: &Path, name: &str, report: &mut Report) -> anyhow::Result<Seen> {
     let (addresses, dir) = (address::pick(1)?[0], folder.join(name));
     let mut init = Command::new(&programs.holmd);
-    init.args(["init", "--name", "restored", "--restore"]).arg(folder.join(format!("{name}.holm")));
+    init.args(["init", "--insecure", "--name", "restored", "--restore"])
+        .arg(folder.join(format!("{name}.holm")));
     init.arg("--data-dir").arg(&dir).env("HOLM_BACKUP_PASSPHRASE", "a passphrase");
     init.args(["--peer-listen", &addresses.peer.to_string(), "--api-listen", &addresses.api.to_string()]);
     capture(&mut init)?;

@@ -36,8 +36,8 @@ pub struct Node {
     /// Directory for sockets. Use a short path on tmpfs, and a separate one for each node on a host.
     #[arg(long, env = "HOLMD_RUN_DIR", default_value = "/run/holm", value_name = "DIR")]
     pub run_dir: PathBuf,
-    /// Allow an open cluster on addresses other than loopback. Traffic is not encrypted, and anyone who reaches a node
-    /// controls the cluster. Use this only on a trusted network.
+    /// Allow an open cluster. Traffic is not encrypted, and anyone who reaches a node controls the cluster, including
+    /// every account of this host. Without this option, `holmd init` creates a closed cluster.
     #[arg(long, env = "HOLMD_INSECURE")]
     pub insecure: bool,
     /// First download and install Cloud Hypervisor, its firmware and the ROM for screens if they are missing, as `holmd install-hypervisor` does.

@@ -22,8 +22,7 @@ pub fn run(mut args: Init) -> Result<()> {
     if let Some(file) = &args.restore {
         return restore(file, args.passphrase_file.as_deref(), &args.node, &config);
     }
-    // On loopback there is nobody to be asked, and nobody who listens.
-    let is_closed = config.is_exposed() && !config.insecure;
+    let is_closed = !config.insecure;
     if holm_model::limits::name("cluster", &args.cluster).is_err() {
         bail!("--cluster {}", invalid_name(&args.cluster));
     }
@@ -62,6 +61,14 @@ fn restore(file: &Path, passphrase: Option<&Path>, node: &Node, config: &Config)
         None => Backup::open(&bytes, &passphrase::read(passphrase, false)?),
     };
     let Backup { taken_at, state } = backup.with_context(|| format!("cannot restore {}", file.display()))?;
+    if state.access.mode != AccessMode::Closed && !config.insecure {
+        // Closing needs a key of every node, and the previous nodes may still return.
+        bail!(
+            "{} is the backup of an open cluster, which anyone who reaches a node controls. To restore it, add --insecure. \
+             Run `holm access close` when its previous nodes have returned or were removed",
+            file.display()
+        );
+    }
     holm_raft::generation::forget_unstarted(data_dir)
         .with_context(|| format!("cannot repeat the restore in {}", data_dir.display()))?;
     prepare(node, config, state.access.mode != AccessMode::Open || state.access.authority.is_some(), None)?;

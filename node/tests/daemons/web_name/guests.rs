@@ -67,8 +67,7 @@ async fn until_result(node: &Daemon, from: &File, port: u16, expected: Result<()
 
 fn configure(data_dir: &Path) {
     let file = data_dir.join("holmd.toml");
-    let text =
-        std::fs::read_to_string(&file).expect("init wrote it").replace("insecure = false", "insecure = true");
+    let text = std::fs::read_to_string(&file).expect("init wrote it");
     std::fs::write(file, format!("{text}\n[web]\nlisten = '[::]:{CONFIGURED_PORT}'\n"))
         .expect("it can be written");
 }
