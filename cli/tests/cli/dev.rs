@@ -1,6 +1,8 @@
 //! `holm dev` with real daemons and the simulated hypervisor: up, work, a daemon killed, up again, down without a
 //! trace. Needs `holmd` beside the `holm` under test: `cargo test --workspace` builds it.
 
+mod local_accounts;
+
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU32, Ordering};
