@@ -82,17 +82,19 @@ async fn restored_backup_reaches_both_copies() -> Result<()> {
     let vm = shop.id("vms/db").await?;
     shop.write_disk(&vm, "saved").await?;
     std::fs::create_dir(shop.0.hosts[0].dir().join("backups"))?;
-    shop.holm("vm backup db --to /run/host/backups").await?;
+    std::fs::write(shop.0.hosts[0].dir().join("passphrase"), "a passphrase")?;
+    shop.holm("vm backup db --to /run/host/backups --passphrase-file /run/host/passphrase").await?;
     shop.write_disk(&vm, "later").await?;
 
     shop.holm("vm stop db").await?;
-    shop.holm("vm restore /run/host/backups/db --replace-disk").await?;
+    shop.holm("vm restore /run/host/backups/db --replace-disk --passphrase-file /run/host/passphrase")
+        .await?;
     shop.holm("vm start db").await?;
     shop.until("protected").await?;
     assert_eq!(shop.words(&format!("copies/{vm}/root.img")).await?, ["saved", "saved"]);
 
     shop.holm("vm delete db").await?;
-    shop.holm("vm restore /run/host/backups/db").await?;
+    shop.holm("vm restore /run/host/backups/db --passphrase-file /run/host/passphrase").await?;
     shop.until("protected").await?;
     let file = format!("copies/{}/root.img", shop.id("vms/db").await?);
     assert_eq!(shop.words(&file).await?, ["saved", "saved"]);

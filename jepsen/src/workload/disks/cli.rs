@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use tokio::process::Command;
 
+/// The passphrase of all backups.
+pub(super) const PASSPHRASE: &str = "the passphrase of the test";
 const LIMIT: Duration = Duration::from_secs(90);
 
 /// The `holm` program, and the nodes that it may contact.
@@ -34,7 +36,7 @@ impl Cli {
         variables: &[(&str, &str)],
     ) -> Result<String, String> {
         let mut command = Command::new(&self.program);
-        command.envs(variables.iter().copied());
+        command.env("HOLM_BACKUP_PASSPHRASE", PASSPHRASE).envs(variables.iter().copied());
         command.args(words.iter().map(AsRef::as_ref)).env("HOLM_ENDPOINTS", &self.endpoints);
         command.env_remove("HOLM_PROJECT").stdin(Stdio::null()).kill_on_drop(true);
         match tokio::time::timeout(LIMIT, command.output()).await {

@@ -10,6 +10,7 @@ use nix::errno::Errno;
 use nix::unistd::{Whence, lseek};
 use serde_json::Value;
 
+use super::cli::PASSPHRASE;
 use crate::history::disks::{Content, Disk, GIB, Saved};
 
 pub const BLOCK_BYTES: u64 = 4096;
@@ -120,13 +121,23 @@ pub(super) fn backup_folder(place: &Path) -> Result<PathBuf> {
 /// Reads the only backup in `place`.
 pub(super) fn read_backup(place: &Path) -> Result<Saved> {
     let folder = backup_folder(place)?;
-    let record: Value = serde_json::from_slice(&fs::read(folder.join("vm.json"))?)?;
-    let mut saved = Saved { root: unpack(&folder.join("disk.raw.zst"))?, ..Saved::default() };
+    let key = String::from_utf8(decrypt(&folder.join("key.age"), PASSPHRASE)?)?;
+    let read = |name: &str| decrypt(&folder.join(format!("{name}.age")), &key);
+    let record: Value = serde_json::from_slice(&read("vm.json")?)?;
+    let mut saved = Saved { root: unpack(&read("disk.raw.zst")?)?, ..Saved::default() };
     for (number, volume) in (1..).zip(record["volumes"].as_array().into_iter().flatten()) {
         let serial = volume["serial"].as_str().context("a volume has no serial number")?;
-        saved.volumes.insert(serial.to_owned(), unpack(&folder.join(format!("volume-{number}.raw.zst")))?);
+        saved.volumes.insert(serial.to_owned(), unpack(&read(&format!("volume-{number}.raw.zst"))?)?);
     }
     Ok(saved)
+}
+
+fn decrypt(path: &Path, passphrase: &str) -> Result<Vec<u8>> {
+    let file = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
+    let mut identity = age::scrypt::Identity::new(passphrase.into());
+    // The default depends on the load of the machine.
+    identity.set_max_work_factor(20);
+    age::decrypt(&identity, &file).with_context(|| format!("cannot decrypt {}", path.display()))
 }
 
 /// Reads a snapshot that restic has restored to `folder`.
@@ -145,9 +156,8 @@ pub(super) fn read_snapshot(folder: &Path) -> Result<Saved> {
 }
 
 /// Holes are series of equal frames, of which only the first is decoded.
-fn unpack(path: &Path) -> Result<Disk> {
-    let packed = fs::read(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let (mut rest, mut hole, mut content, mut offset) = (&packed[..], (&[][..], 0), Content::new(), 0);
+fn unpack(packed: &[u8]) -> Result<Disk> {
+    let (mut rest, mut hole, mut content, mut offset) = (packed, (&[][..], 0), Content::new(), 0);
     while !rest.is_empty() {
         let length =
             zstd::zstd_safe::find_frame_compressed_size(rest).map_err(|_| anyhow!("a frame is damaged"))?;
@@ -164,7 +174,7 @@ fn unpack(path: &Path) -> Result<Disk> {
             hole = (frame, bytes.len() as u64);
         }
     }
-    ensure!(offset.is_multiple_of(GIB), "{} has {offset} bytes", path.display());
+    ensure!(offset.is_multiple_of(GIB), "a saved disk has {offset} bytes");
     Ok(Disk::new(offset / GIB, Some(content)))
 }
 

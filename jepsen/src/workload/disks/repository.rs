@@ -6,11 +6,11 @@ use std::path::Path;
 use tokio::process::Command;
 use tokio::sync::OnceCell;
 
+use super::cli::PASSPHRASE;
 use super::{Clients, files};
 use crate::history::disks::Saved;
 
 const NAME: &str = "nas";
-const PASSPHRASE: &str = "the passphrase of the test";
 /// The file in the directory of a backup that has its id.
 const ID: &str = "id";
 
