@@ -43,7 +43,7 @@ pub struct Config {
     /// Directory for sockets; needs a short path, on tmpfs.
     #[serde(default = "default_run_dir")]
     pub run_dir: PathBuf,
-    /// The cluster may be open: nothing is encrypted, and whoever reaches a node controls the cluster.
+    /// Allows an open cluster. Its traffic is not encrypted, and any client that reaches a node controls it.
     #[serde(default)]
     pub insecure: bool,
     #[serde(default)]
