@@ -5,6 +5,7 @@ use std::process::Command;
 use holm_testing::skips_without;
 
 use super::{Site, succeeded, used};
+use crate::dev::PASSPHRASE;
 
 const PAGE: &str = include_str!("../../../../docs/rest-api.md");
 
@@ -29,16 +30,17 @@ fn scripts_of_the_rest_page_restore_a_site() {
     let [functions, save, restore] = blocks[..] else { panic!("{blocks:?}") };
     let Some(mut site) = Site::new(1) else { return };
     site.good("vm set db --protect");
+    site.variables.push(("HOLM_BACKUP_PASSPHRASE", PASSPHRASE.to_owned()));
     let (disk, vm) = (site.write("db", 2 << 20, 5000), site.json("vm show db"));
     run(&site, site.dev.nodes()[0]["run_dir"].as_str().unwrap(), &format!("{functions}{save}"));
     site.good("dev down");
     site.variables.clear();
 
-    // The test has no systemd, and stays on loopback.
+    // The test has no systemd, stays on loopback, and has saved an open cluster.
     let addresses = holm_harness::address::pick(1).unwrap()[0];
     let dirs = "--data-dir $PWD/new --run-dir $PWD/run";
     let start = format!(
-        "--api-listen {} --peer-listen {} {dirs}\n\
+        "--insecure --api-listen {} --peer-listen {} {dirs}\n\
          holmd run --hypervisor simulated {dirs} >holmd.log 2>&1 &\ntrap 'kill -9 $!' EXIT",
         addresses.api, addresses.peer
     );
