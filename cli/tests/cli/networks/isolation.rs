@@ -143,6 +143,47 @@ fn guests_reach_only_their_project_and_the_outside() {
     expect(&table(false));
 }
 
+/// Makes a port of the host lead elsewhere, as Docker does for a container.
+const CONTAINER_PORT: &str = "nft 'table inet containers { chain published { type nat hook prerouting priority dstnat;
+    tcp dport 8443 dnat ip to 10.0.0.5:2049; }; chain back { type nat hook postrouting priority srcnat; ct status dnat masquerade; }; }'";
+
+/// `udhcpc` renews with a datagram to the gateway, and reports `renew` only if that gets a response.
+const RENEWAL: &str = "udhcpc -i eth0 -f -s /bin/echo > events & trap 'kill $!' EXIT
+    wait_for() { timeout 60 sh -c \"until grep -qx $1 events; do sleep 0.1; done\"; }
+    wait_for bound; kill -USR1 $!; wait_for renew";
+
+#[test]
+fn isolation_spares_dhcp_and_outlasts_the_daemons() {
+    let test = "isolation_spares_dhcp_and_outlasts_the_daemons";
+    if holm_testing::skips_without(test, &["udhcpc", "nft"]) {
+        return;
+    }
+    let Some(mut lan) = site(test, None) else { return };
+    let till = create(&lan, 0, "till", "--project shop");
+    let books = create(&lan, 1, "books", "--publish 8080:80");
+    let [n0, n1, server] = [0, 1, ROUTER].map(|host| Machine::of(&lan, host));
+    let _servers = [n0.listen(5432), n1.listen(5432), server.listen(2049), books.machine.listen(80)];
+    n0.sh(CONTAINER_PORT).unwrap();
+    till.machine.sh(&format!("cd {}; {RENEWAL}", lan.dir(ROUTER).display())).unwrap();
+    let table = [
+        calls("its node", &till.machine, host(1), 5432, false),
+        calls("another node", &till.machine, host(2), 5432, false),
+        calls("a container of its node", &till.machine, [host(1)[0]; 2], 8443, false),
+        calls("another project", &till.machine, books.addresses, 80, false),
+        calls("a published port", &till.machine, host(2), 8080, true),
+        calls("the LAN", &till.machine, host(5), 2049, true),
+    ];
+    expect(&table);
+    lan.run(0, "holm network set default --allow host:8443");
+    expect(&[calls("an allowed container", &till.machine, [host(1)[0]; 2], 8443, true)]);
+    lan.run(0, "holm network set default --revoke host:8443");
+    expect(&table);
+
+    (0..2).for_each(|host| lan.power_off(host));
+    expect(&table);
+    assert!(seen_ports(&lan, &till, 700).iter().all(|port| *port >= 1024));
+}
+
 /// Whether a byte passes from one end to the other.
 fn passes(from: &mut TcpStream, to: &mut TcpStream, limit: Duration) -> bool {
     to.set_read_timeout(Some(limit)).unwrap();
