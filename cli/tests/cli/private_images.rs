@@ -59,3 +59,24 @@ fn other_projects_use_an_image_only_while_it_is_shared() {
         }
     });
 }
+
+#[test]
+fn tenant_saves_a_vm_of_a_cell_whose_image_is_no_longer_shared() {
+    let Some((mut top, cell)) = Cluster::down().zip(Cluster::down()) else { return };
+    for site in [&top, &cell] {
+        site.good("dev up --nodes 1 --hypervisor simulated");
+    }
+    std::fs::write(top.path("server"), noise(1 << 16)).unwrap();
+    top.good("image import @/server --property holm:shared=true");
+    top.good("project create shop");
+    let ben = top.close_with_token("ben --role operator --project shop");
+    cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
+    top.good("vm create till --project shop --image server --memory 64M --disk 1G --cell berlin");
+    top.good("image set server --property holm:shared-");
+
+    top.variables = ben;
+    std::fs::create_dir(top.path("saved")).unwrap();
+    top.good("vm backup till --to @/saved");
+    // The image and its key.
+    assert_eq!(std::fs::read_dir(top.path("saved/images")).unwrap().count(), 2);
+}

@@ -127,7 +127,7 @@ async fn save(
     let received = receive::receive(response, &vm.shown, store, cipher).await?;
     let Received { backup, folder, disk, volume_files, .. } = &received;
     let volumes = backup.volumes.iter().zip(volume_files);
-    images::save(cx, store, cipher, &backup.images, selection::has_all_projects(cx, typed)).await?;
+    images::save(cx, store, cipher, &vm.key, &backup.images, selection::has_all_projects(cx, typed)).await?;
     let saved = SavedVm {
         vm: backup.vm.name.clone(),
         place: store.show(folder),

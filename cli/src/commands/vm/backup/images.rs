@@ -5,13 +5,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use holm_api::{BackupImage, Image, ProjectListQuery};
+use holm_api::{BackupImage, Image, ProjectListQuery, Vm};
+use hyper::body::Incoming;
 
 use super::keys::{KEY, id_of};
 use super::receive::Writer;
 use super::{blocking, cannot};
 use crate::client::body::{cut_off, next_bytes};
-use crate::client::path;
+use crate::client::{Client, path};
 use crate::commands::Context;
 use crate::error::Error;
 use crate::progress::Progress;
@@ -49,11 +50,35 @@ impl Stored {
     }
 }
 
-/// Saves those of `images` that the store lacks or holds truncated. Another project's are found if `all_projects` are searched.
+/// Begins the download of an image of `vm`. A VM of a cell can have one that its top lacks, or no longer shares.
+async fn download(
+    client: &Client,
+    vm: &str,
+    image: &BackupImage,
+    all_projects: bool,
+) -> Result<Incoming, Error> {
+    let open = async |client: &Client| {
+        let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
+        let listed: Vec<Image> = client.list("/v1/images", &query).await?;
+        let Some(same) = listed.iter().find(|it| it.sha256 == image.sha256) else { return Ok(None) };
+        let response = client.open(&path::of("images", &same.id.to_string(), "/data")?).await?;
+        Ok::<_, Error>(Some(response.into_body()))
+    };
+    let mut body = open(client).await?;
+    if body.is_none()
+        && let Vm { cell: cell @ Some(_), project, .. } = client.get(&path::of("vms", vm, "")?).await?
+    {
+        body = open(&client.for_project(Some(&project)).with_cell(cell)).await?;
+    }
+    body.ok_or_else(|| Error::failed(format!("image {} no longer exists", image.name)))
+}
+
+/// Saves those `images` of `vm` that the store lacks or holds truncated. Another project's are found if `all_projects` are searched.
 pub async fn save(
     cx: &Context,
     store: &Arc<dyn Store>,
     cipher: &Cipher,
+    vm: &str,
     images: &[BackupImage],
     all_projects: bool,
 ) -> Result<(), Error> {
@@ -67,12 +92,7 @@ pub async fn save(
         if stored.has(image, cipher) {
             continue;
         }
-        let query = ProjectListQuery { all_projects, ..ProjectListQuery::default() };
-        let here: Vec<Image> = cx.client.list("/v1/images", &query).await?;
-        let same = here.iter().find(|here| here.sha256 == image.sha256);
-        let same = same.ok_or_else(|| Error::failed(format!("image {} no longer exists", image.name)))?;
-        let target = path::of("images", &same.id.to_string(), "/data")?;
-        let mut body = cx.client.open(&target).await?.into_body();
+        let mut body = download(&cx.client, vm, image, all_projects).await?;
         let (progress, mut done) = (Progress::new(), 0);
         let writer = Writer::begin(store, cipher, name, image.size_bytes);
         let received = loop {
