@@ -6,7 +6,7 @@ use holm_model::command::{self, RaiseVersion};
 use holm_model::trash::{Stage, TrashItem};
 use holm_model::trash_removal::{Removal, obstacle};
 use holm_model::version::{CLUSTER_VERSION, Feature};
-use holm_model::{Command, limits};
+use holm_model::{Command, State, limits};
 use holm_node_base::app::App;
 
 use super::replication::policy;
@@ -94,8 +94,18 @@ pub async fn set_access_mode(app: &App, intent: &Intent, body: &SetAccess) -> Re
 pub async fn rotate_keys(app: &App, intent: &Intent) -> Result<Accepted> {
     intent.require(AccessRole::Administrator)?;
     intent.refuse_if_match()?;
-    let rotate = Command::RotateKeys(command::RotateKeys {});
-    perform(&app.raft, intent, Basis::Local, |_| Ok(rotate.clone())).await
+    perform(&app.raft, intent, Basis::Fresh, rotation).await
+}
+
+fn rotation(state: &State) -> Result<Command> {
+    if state.openstack.is_some() && !state.supports(Feature::SessionKeyRotation) {
+        let detail =
+            "this would keep the key of OpenStack's sessions, because the cluster's upgrade is not finished";
+        return Err(Failure::new(Code::WrongState, detail).hint(
+            "first run `holm cluster upgrade`. Or run `holm openstack disable` now, and `holm openstack enable` after the rotation",
+        ));
+    }
+    Ok(Command::RotateKeys(command::RotateKeys {}))
 }
 
 /// Encodes the whole state, with its keys. `is_plain` means that the result would cross a network without encryption.
@@ -111,4 +121,21 @@ pub async fn backup(app: &App, caller: &Caller, is_plain: bool) -> Result<Vec<u8
         .hint("run `holm cluster backup` on a node, or after `holm login`"));
     }
     run_blocking(move || holm_model::snapshot::encode(&state)).await
+}
+
+#[cfg(test)]
+mod tests {
+    use holm_model::openstack::OpenStack;
+    use holm_model::secret::Secret;
+
+    use super::*;
+
+    #[test]
+    fn rotation_that_would_keep_the_session_key_is_refused() {
+        let mut state = State::default();
+        assert!(rotation(&state).is_ok());
+        let key = Secret::new(vec![1; 32]);
+        state.openstack = Some(OpenStack { key, revoked: Default::default(), revision: state.revision });
+        assert_eq!(rotation(&state).unwrap_err().code, Code::WrongState);
+    }
 }
