@@ -68,7 +68,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             tokio::select! {
                 () = stop.cancelled() => {}
                 () = app.networks.requested() => {}
-                () = reconciler.networks.watch_groups().removed() => {}
+                () = reconciler.networks.watch_rules().removed() => {}
                 Ok(()) = state.changed() => {}
                 () = tokio::time::sleep(BURST) => {}
             }
@@ -82,7 +82,7 @@ pub async fn run(app: Shared, settings: Option<Settings>, stop: CancellationToke
             () = stop.cancelled() => {}
             () = app.networks.requested() => {}
             () = tokio::time::sleep(pause) => {}
-            () = reconciler.networks.watch_groups().removed() => {}
+            () = reconciler.networks.watch_rules().removed() => {}
             () = links.changed(), if !reconciler.has_host_changed => reconciler.has_host_changed = true,
             Ok(()) = state.changed() => {
                 // A migrated guest is cut off until the networks have followed it, and a revoked rule must not linger.
@@ -161,7 +161,7 @@ impl Reconciler {
         let must_clean_up = std::mem::take(&mut self.has_postponed_work);
         let is_known = !must_clean_up
             && self.latest.as_ref().is_some_and(|(latest, at)| *latest == wanted && at.elapsed() < age)
-            && !self.networks.watch_groups().is_removed();
+            && !self.networks.watch_rules().is_removed();
         if is_known {
             let outcome = self.checked.outcome.clone();
             self.checked =

@@ -10,7 +10,6 @@ mod permits;
 mod published;
 mod recording;
 mod taps;
-mod watch;
 
 use std::collections::BTreeSet;
 use std::io;
@@ -24,7 +23,6 @@ use self::arrivals::Arrivals;
 use self::packet::Side;
 use self::published::{Forwarded, Node};
 use self::taps::Taps;
-pub use self::watch::Watch;
 use crate::desired::{DesiredState, Kind, Network, Port, Protocol, Publish};
 use crate::host::replace_named;
 use crate::names::{Scope, tap_name};
@@ -33,6 +31,7 @@ use crate::nft::expression::{Expression, Meta};
 use crate::nft::ruleset::{Outline, Ruleset};
 use crate::nft::table::{Chain, Family, Set, Table, Type, interface};
 use crate::rules::matching::{DROP, REGISTER, rule};
+use crate::table_watch::Watch;
 
 /// The security groups of one daemon on this host.
 pub struct Groups {

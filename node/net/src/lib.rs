@@ -39,6 +39,7 @@ pub mod rules;
 mod saved_state;
 pub mod servers;
 mod settings;
+mod table_watch;
 pub mod tap;
 pub mod uplink;
 
@@ -46,3 +47,4 @@ pub use link_watch::LinkWatch;
 pub use names::{Scope, tap_name};
 pub use networks::{Networks, Outcome, Settings};
 pub use problems::Problem;
+pub use table_watch::Watch;

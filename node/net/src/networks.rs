@@ -9,17 +9,19 @@ use holm_model::ClusterId;
 use crate::desired::DesiredState;
 use crate::devices::{Device, Kind};
 use crate::firewall::Firewall;
-use crate::groups::{Groups, Watch};
+use crate::groups::Groups;
 use crate::host::{Error, Host, HostPlan};
 use crate::host_lan::{Attachment, attachments};
 use crate::low_ports::LowPorts;
 use crate::managers::Managers;
 use crate::names::Scope;
 use crate::netlink::Netlink;
+use crate::nft::table::Family;
 use crate::problems::{self, Problem};
 use crate::resolvers::Resolvers;
 use crate::saved_state::SavedState;
 use crate::servers::Servers;
+use crate::table_watch::Watch;
 use crate::{bandwidth, lan, missing};
 
 /// Settings that differ between daemons and hosts.
@@ -46,6 +48,8 @@ pub struct Networks {
     firewall: Firewall,
     groups: Groups,
     low_ports: LowPorts,
+    /// The loaded tables, if they isolate a network.
+    isolating: Vec<(Family, String)>,
 }
 
 /// State of the host after a run.
@@ -91,6 +95,7 @@ impl Networks {
             memory,
             firewall: Firewall::default(),
             low_ports: LowPorts::default(),
+            isolating: Vec::new(),
             groups: Groups::new(scope, settings.address),
             settings,
         }
@@ -101,9 +106,9 @@ impl Networks {
         self.host.scope
     }
 
-    /// Watches the rules of the security groups that are now in force. Call `follow` when they are removed.
-    pub fn watch_groups(&self) -> Watch {
-        self.groups.watch()
+    /// Watches the isolation and the security groups that are now in force. Call `follow` when they are removed.
+    pub fn watch_rules(&self) -> Watch {
+        Watch([self.groups.watch().0, self.isolating.clone()].concat())
     }
 
     /// Makes the host match the state of this revision; a state that is older than the last one changes nothing. Call
@@ -134,7 +139,10 @@ impl Networks {
         let routing_before = std::mem::replace(&mut self.memory.routing_for_us, todo.routing_for_us.clone());
         self.save_if(routing_before != todo.routing_for_us);
         let mut errors = self.host.perform(&mut netlink, &todo);
-        if urgency == Urgency::Normal && !errors.iter().any(|error| matches!(error, Error::Tables(_))) {
+        let has_rules = !errors.iter().any(|error| matches!(error, Error::Tables(_)));
+        let isolating = todo.tables.iter().filter(|_| has_rules && safe.isolated_networks().next().is_some());
+        self.isolating = isolating.map(|table| (table.family, table.name.clone())).collect();
+        if urgency == Urgency::Normal && has_rules {
             errors.extend(self.low_ports.close(safe).map_err(Error::LowPorts).err());
         }
         let is_unchanged = todo.steps.is_empty() && todo.moves.is_empty();
@@ -162,7 +170,7 @@ impl Networks {
         let mut problems = self.problems(&after, &errors, urgency);
         problems.extend(unlimited);
         // If the other rules were refused, this problem has the same cause.
-        if !errors.iter().any(|error| matches!(error, Error::Tables(_))) {
+        if has_rules {
             problems.extend(self.servers.prepare_absence(scope, &self.memory.wanted).err());
         }
         problems.extend(self.groups.has_overflowed().then_some(Problem::TooManyFlows));

@@ -179,6 +179,10 @@ fn isolation_spares_dhcp_and_outlasts_the_daemons() {
     lan.run(0, "holm network set default --revoke host:8443");
     expect(&table);
 
+    // A reload of Debian's firewall does this.
+    n0.sh("nft flush ruleset").unwrap();
+    expect(&table);
+
     (0..2).for_each(|host| lan.power_off(host));
     expect(&table);
     assert!(seen_ports(&lan, &till, 700).iter().all(|port| *port >= 1024));

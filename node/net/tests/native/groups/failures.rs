@@ -8,7 +8,7 @@ use std::time::Duration;
 use holm_model::security_group::{Remote, TCP};
 use holm_net::managers::Managers;
 use holm_net::resolvers::Resolvers;
-use holm_net::{Networks, Problem, Settings, groups, tap_name};
+use holm_net::{Networks, Problem, Settings, Watch, groups, tap_name};
 
 use super::calls::Result::{self, Allowed, Refused};
 use super::calls::{Call, check, observe};
@@ -16,7 +16,7 @@ use super::records::{Records, group, ingress, number};
 use super::site::Site;
 use super::table::{DATABASE, STORAGE, TABLE, TILLS, calls, database_rules, shop};
 use crate::namespace::{Namespace, PATIENCE, is_possible, until};
-use crate::node::{Node, port};
+use crate::node::{Node, nat, port};
 
 /// Makes a run of this test program act as the daemon with this run directory.
 const AS_DAEMON: &str = "HOLM_TEST_DAEMON_RUN_DIR";
@@ -132,7 +132,7 @@ fn flushed_rules_are_noticed_without_a_pass() {
     }
     let mut site = Site::new(shop(), 0);
     let node = site.host("node1").clone();
-    let is_removed = |watch: groups::Watch| node.run(|| watch.is_removed());
+    let is_removed = |watch: Watch| node.run(|| watch.is_removed());
     node.sh("nft 'add table bridge other; delete table bridge other'");
     assert!(!is_removed(site.watch(0)), "tables of other programs do not count");
 
@@ -143,6 +143,22 @@ fn flushed_rules_are_noticed_without_a_pass() {
 
     site.follow();
     assert!(!is_removed(site.watch(0)));
+}
+
+#[test]
+fn flushed_isolation_is_noticed_without_a_pass() {
+    if !is_possible("flushed_isolation_is_noticed_without_a_pass", &["nft"]) {
+        return;
+    }
+    let (node, run_dir) = (Node::new("192.0.2.1"), tempfile::tempdir().unwrap());
+    let (mut networks, mut wanted) = (node.networks(run_dir.path()), nat(vec![port(2)]));
+    wanted.networks[0].isolation = Some(Default::default());
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    node.namespace.run(|| runtime.block_on(async { networks.follow(1, wanted) }));
+    let is_removed = || node.namespace.run(|| networks.watch_rules().is_removed());
+    assert!(!is_removed());
+    node.namespace.sh("nft flush ruleset");
+    assert!(is_removed());
 }
 
 /// The kernel refuses changes of a table that belongs to another process.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use holm_net::groups::Watch;
+use holm_net::Watch;
 use holm_net::{Networks, Outcome, tap_name};
 use tempfile::TempDir;
 
@@ -122,7 +122,7 @@ impl Site {
     }
 
     pub fn watch(&self, node: usize) -> Watch {
-        self.daemons[node].watch_groups()
+        self.daemons[node].watch_rules()
     }
 
     pub fn restart_daemon(&mut self, node: usize) {

@@ -10,9 +10,9 @@ use crate::nft::table::Family;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// The tables of the security groups that were loaded when this was made.
+/// The tables of the isolation and of the security groups that were loaded when this was made.
 #[derive(Debug)]
-pub struct Watch(pub(super) Vec<(Family, String)>);
+pub struct Watch(pub(crate) Vec<(Family, String)>);
 
 impl Watch {
     /// Whether the kernel no longer has one of the tables.
@@ -23,7 +23,7 @@ impl Watch {
         self.0.iter().any(is_missing)
     }
 
-    /// Waits until a table is removed. A node without groups is never woken.
+    /// Waits until a table is removed. A node without such tables is never woken.
     pub async fn removed(self) {
         if self.0.is_empty() {
             return std::future::pending().await;
