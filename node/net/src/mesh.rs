@@ -49,23 +49,22 @@ pub fn source_towards(remote: IpAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
+const PLAIN_TEXT: &str = "For plain text, a network needs `holm network set NAME --encryption off`, and replicated disks \
+     need `holm cluster policy set --trusted-link CIDR`";
+
 /// Why the mesh cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the program `wg` is not installed. Run `apt install wireguard-tools`")]
     NoProgram,
-    #[error(
-        "the kernel has no WireGuard module. Install a kernel that has it. Replicated disks can instead use a \
-         dedicated link: `holm cluster policy set --trusted-link CIDR`"
-    )]
+    #[error("the kernel has no WireGuard module. Install a kernel that has it. {PLAIN_TEXT}")]
     NoModule,
     #[error("holmd lacks permission to create a WireGuard interface. Run holmd as root")]
     NoPermission,
     #[error("another program uses UDP port {0}, which WireGuard needs. To find it, run `ss -ulpn`")]
     PortTaken(u16),
     #[error(
-        "{interface} has the address {address}, but Holm needs {SUBNET} for WireGuard. Change that address. \
-         Replicated disks can instead use a dedicated link: `holm cluster policy set --trusted-link CIDR`"
+        "{interface} has the address {address}, but Holm needs {SUBNET} for WireGuard. Change that address. {PLAIN_TEXT}"
     )]
     Overlap { interface: String, address: IpAddr },
     #[error("`wg {command}` failed: {output}")]
