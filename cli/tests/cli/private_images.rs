@@ -80,3 +80,15 @@ fn tenant_saves_a_vm_of_a_cell_whose_image_is_no_longer_shared() {
     // The image and its key.
     assert_eq!(std::fs::read_dir(top.path("saved/images")).unwrap().count(), 2);
 }
+
+#[test]
+fn operator_cannot_share_an_image_through_another_property() {
+    let Some(mut site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    std::fs::write(site.path("server"), noise(1 << 16)).unwrap();
+    site.good("image import @/server");
+    site.variables = site.close_with_token("ben --role operator --project default");
+    site.good("image set server --property holm:from_vm=false");
+    assert_eq!(site.json("image show server")["shared"], false);
+    site.bad("image set server --property holm:shared-", &["administrator"]);
+}

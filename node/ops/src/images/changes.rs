@@ -89,9 +89,12 @@ pub async fn update(
         .filter(|(_, value)| value.is_some())
         .try_for_each(|(key, _)| check_has_effect(key))?;
     sharing::check_request(&intent.caller, body.properties.get(SHARED).and_then(Option::as_ref))?;
-    perform(&app.raft, intent, Basis::of(Kind::Image, name), |state| {
+    perform(&app.raft, intent, Basis::Fresh, |state| {
         let id = find_in(state, &intent.project, name, stage)?;
-        let PatchImage { name, properties } = body.clone();
+        let PatchImage { name, mut properties } = body.clone();
+        if let Some(image) = state.images.get(&id) {
+            sharing::keep_private(&intent.caller, image, &mut properties)?;
+        }
         Ok(Command::UpdateImage(command::UpdateImage { id, name, properties, expected: intent.expected }))
     })
     .await

@@ -1,10 +1,14 @@
 //! Refuses the use of another project's private image, and lets only administrators share one.
 
+use std::collections::BTreeMap;
+
 use holm_api::Code;
 use holm_model::access::AccessRole;
 use holm_model::image::{Image, SHARED};
 
 use crate::{Caller, Failure, Result};
+
+const SHARING: &str = "sharing an image with all projects";
 
 /// Checks that `project` can make a new VM, root disk or volume from the image.
 pub fn check_offered(image: &Image, project: &str) -> Result<()> {
@@ -19,10 +23,29 @@ pub fn refusal(image: &Image, project: &str) -> Failure {
     ))
 }
 
+/// Completes `changes` to the properties of `image`, so that only an administrator's changes can share it.
+pub fn keep_private(
+    caller: &Caller,
+    image: &Image,
+    changes: &mut BTreeMap<String, Option<String>>,
+) -> Result<()> {
+    let mut after = image.clone();
+    after.properties.retain(|key, _| !changes.contains_key(key));
+    after.properties.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+    if image.is_shared() || !after.is_shared() || caller.role == AccessRole::Administrator {
+        return Ok(());
+    }
+    if changes.contains_key(SHARED) {
+        return caller.require(AccessRole::Administrator, SHARING);
+    }
+    changes.insert(SHARED.to_owned(), Some(false.to_string()));
+    Ok(())
+}
+
 /// Checks the value that a request gives to [`SHARED`].
 pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
     match value.map(String::as_str) {
-        Some("true") => caller.require(AccessRole::Administrator, "sharing an image with all projects"),
+        Some("true") => caller.require(AccessRole::Administrator, SHARING),
         None | Some("false") => Ok(()),
         Some(_) => Err(Failure::invalid("properties", format!("`{SHARED}` must be true or false"))),
     }
