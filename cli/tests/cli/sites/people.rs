@@ -200,6 +200,38 @@ fn removal_names_the_tokens_that_a_person_created_in_a_cell() {
 }
 
 #[test]
+fn removal_fails_while_a_token_has_lost_its_creator() {
+    let Some((top, cell)) = top_and_cell() else { return };
+    for (cluster, old, new) in [(&top, "pc", "laptop"), (&cell, "till", "register")] {
+        let login = cluster.good(&format!("access token create {old} --role administrator"));
+        create_as(cluster, &login, new);
+        cluster.good(&format!("access token delete {old}"));
+    }
+    for (advice, remedy) in [
+        ("`holm access token delete laptop`", "access person unlink laptop"),
+        (
+            "`holm --in-cell berlin access token delete register`",
+            "--in-cell berlin access token delete register",
+        ),
+    ] {
+        let (code, errors) = confirmed_removal(&top, "anna");
+        assert!(code == 1 && errors.contains(advice), "{errors}");
+        top.good(remedy);
+    }
+    assert_eq!(confirmed_removal(&top, "anna"), (0, String::new()));
+}
+
+#[test]
+fn deleting_one_token_advises_nothing_against_its_owner() {
+    let Some(site) = closed(1) else { return };
+    site.good("access person set dan");
+    for token in ["dan", "oldpc --owner dan"] {
+        site.good(&format!("access token create {token} --role administrator"));
+    }
+    assert_eq!(site.warnings("access token delete oldpc"), "");
+}
+
+#[test]
 fn removal_is_unconfirmed_while_a_cell_is_away() {
     let Some((top, cell)) = top_and_cell() else { return };
     cell.dev.kill_daemons();

@@ -5,10 +5,11 @@ mod accounts;
 use std::time::Duration;
 
 use futures::future::join_all;
-use holm_model::access::{AccessRole, AccessToken, Person};
+use holm_model::access::{AccessRole, AccessToken, Person, is_reserved_name};
 use holm_model::cell::Cell;
 use holm_model::{State, limits};
 use holm_node_base::app::App;
+use uuid::Uuid;
 
 use super::address::is_same_address;
 use super::likeness::{Likeness, has_lost_letters_of};
@@ -51,7 +52,10 @@ pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state:
         return Vec::new();
     }
     let owner = before.access.person_behind(name).and_then(|it| state.access.people.get(&it.id));
-    let person = owner.or_else(|| state.access.person_named(name));
+    let named = state.access.person_named(name);
+    // A person who only loses one of their tokens is meant to keep the others.
+    let staying = owner.filter(|it| it.removed_at.is_none() && named.is_none()).map(|it| it.id);
+    let person = owner.or(named).filter(|_| staying.is_none());
     let owned = person.iter().flat_map(|it| before.access.tokens_of(it)).filter(|it| it.person.is_none());
     let mut names: Vec<&str> = owned.map(|it| it.name.as_str()).chain([name]).collect();
     names.extend(person.iter().flat_map(|it| it.email.iter().chain([&it.name])).map(String::as_str));
@@ -61,13 +65,14 @@ pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state:
     let is_service = |name: &String| state.access.access_tokens.get(name).is_some_and(|it| it.is_service);
     let unowned = created.unowned.iter().map(|it| it.name.clone()).filter(|it| !is_service(it));
     let created_here = unowned.chain(created.join_tokens.iter().map(|it| it.id.to_string())).collect();
-    let search = Search { app, caller, state, name, names, likenesses, deleted, person, created_here };
+    let search =
+        Search { app, caller, state, name, names, likenesses, deleted, person, staying, created_here };
     let (covered, hidden): (Vec<&Cell>, Vec<&Cell>) =
         state.cells.cells.values().partition(|it| caller.covers(state, Some(it.id)));
     let in_cells = join_all(covered.iter().map(|cell| search.in_cell(cell)));
     let (in_cells, in_hidden) = tokio::join!(in_cells, search.in_hidden(&hidden, before));
     let own = search.accounts().into_iter().chain(search.describe(None, &search.tokens_here()));
-    let own = own.chain(search.behind_deleted_tokens());
+    let own = own.chain(search.made_with_deleted_token());
     own.chain(in_cells.into_iter().flatten()).chain(in_hidden.map(Remainder::possible)).collect()
 }
 
@@ -81,6 +86,8 @@ struct Search<'a> {
     likenesses: Vec<Likeness>,
     deleted: Option<&'a AccessToken>,
     person: Option<&'a Person>,
+    /// The owner of the deleted token, who is not removed.
+    staying: Option<Uuid>,
     /// The tokens of this cluster that the person has created but does not own.
     created_here: Vec<String>,
 }
@@ -94,6 +101,8 @@ struct Token {
     /// The name of the person who owns it.
     owner: Option<String>,
     created_at: Option<holm_api::Timestamp>,
+    /// Whether it was created with a token that no longer exists, and whose holder is unknown.
+    is_untraceable: bool,
     /// It then counts only as the creator of others.
     has_expired: bool,
 }
@@ -107,6 +116,7 @@ impl Token {
             creator,
             owner: None,
             created_at: None,
+            is_untraceable: false,
             has_expired: false,
         })
     }
@@ -146,6 +156,9 @@ impl Search<'_> {
             creator: it.creator.as_ref().map(|it| it.name.clone()),
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
             created_at: Some(timestamp(it.created_at)),
+            is_untraceable: it.creator.as_ref().is_some_and(|creator| {
+                creator.person.is_none() && creator.token.is_some_and(|it| access.token_of(it).is_none())
+            }),
             has_expired: it.has_expired(now),
         });
         let joining = access.join_tokens.values().filter(|it| it.expires_at > now && grant.cells.is_empty());
@@ -156,42 +169,28 @@ impl Search<'_> {
         tokens.chain(joining).collect()
     }
 
-    /// The tokens whose creator was a token that no longer exists. A token that somebody made for a colleague belongs to its
-    /// creator, and so do those that the colleague makes with it.
-    fn behind_deleted_tokens(&self) -> Vec<Remainder> {
-        let (access, now, name) = (&self.state.access, self.app.raft.now(), self.name);
-        let is_removal = self.person.is_some_and(|it| it.removed_at.is_some());
-        let tokens = access
-            .access_tokens
-            .values()
-            .filter(|it| !it.has_expired(now) && self.caller.includes(&it.grant()));
-        let describe = |token: &AccessToken| {
-            let (creator, found) = (token.creator.as_ref()?, &token.name);
-            let made_with = creator.token.filter(|it| access.token_of(*it).is_none())?;
-            let advice = format!("To delete it, run `holm access token delete {found}`");
-            if token.person.is_some()
-                && token.person == creator.person
-                && self.deleted.is_some_and(|it| it.secret == made_with)
-            {
-                let warning = format!(
-                    "the token {found} was created with the token {name}, and is still valid. {advice}"
-                );
-                return Some(if is_removal {
-                    Remainder::theirs(warning)
-                } else {
-                    Remainder::possible(warning)
-                });
-            }
-            let is_untraceable =
-                creator.person.is_none() && access.is_unowned(token) && !self.created_here.contains(found);
-            (is_removal && is_untraceable).then(|| {
-                Remainder::possible(format!(
-                    "the token {found} has no owner, and was created with the deleted token {}, which {name} may have had. {advice}",
-                    creator.name
-                ))
-            })
+    fn is_removal(&self) -> bool {
+        self.person.is_some_and(|it| it.removed_at.is_some())
+    }
+
+    /// A token that somebody made for a colleague belongs to its creator, and so do those that the colleague makes with it.
+    fn made_with_deleted_token(&self) -> Vec<Remainder> {
+        let (now, name) = (self.app.raft.now(), self.name);
+        let made = self.state.access.access_tokens.values().filter(|it| {
+            let is_made = it.creator.as_ref().zip(self.deleted).is_some_and(|(creator, deleted)| {
+                it.person.is_some() && it.person == creator.person && creator.token == Some(deleted.secret)
+            });
+            is_made && !it.has_expired(now) && self.caller.includes(&it.grant())
+        });
+        let certainty = if self.is_removal() { Certainty::Theirs } else { Certainty::Possible };
+        let describe = |AccessToken { name: found, .. }: &AccessToken| {
+            let warning = format!(
+                "the token {found} was created with the token {name}, and is still valid. To delete it, run \
+                 `holm access token delete {found}`"
+            );
+            Remainder { warning, certainty }
         };
-        tokens.filter_map(describe).collect()
+        made.map(describe).collect()
     }
 
     async fn in_cell(&self, cell: &Cell) -> Vec<Remainder> {
@@ -215,8 +214,8 @@ impl Search<'_> {
             (_, _, false) => "has not confirmed the change",
             (true, true, true) => return warnings,
         };
-        let is_removal = self.person.is_some_and(|it| it.removed_at.is_some());
-        let next = if is_removal { "Repeat the removal later, or check them" } else { "Check them later" };
+        let next =
+            if self.is_removal() { "Repeat the removal later, or check them" } else { "Check them later" };
         let warning = format!(
             "{place} {why}, so {} may still have access there. The cell deletes its copies of deleted tokens when it \
              reaches the top, but keeps its own tokens. {next} with `{holm} access token list`",
@@ -260,13 +259,29 @@ impl Search<'_> {
             all.iter().all(|it| it.owner.is_some() || limits::token_name("name", &it.name).is_ok())
         })?;
         let now = timestamp(self.app.raft.now());
-        let tokens = tokens.into_iter().filter(|it| {
-            let original = self.state.access.access_tokens.get(&it.name);
+        let access = &self.state.access;
+        let is_known = |creator: &String, at: &holm_api::Timestamp| {
+            is_reserved_name(creator)
+                || access.access_tokens.contains_key(creator)
+                || access
+                    .people
+                    .values()
+                    .any(|it| it.name == *creator || it.token_names.contains_key(creator))
+                || tokens.iter().any(|it| {
+                    it.person.as_ref() == Some(creator) || it.name == *creator && it.created_at <= *at
+                })
+        };
+        let own = tokens.iter().filter(|it| {
+            let original = access.access_tokens.get(&it.name);
             let is_copy = original.is_some_and(|original| timestamp(original.created_at) == it.created_at);
             !is_copy && it.owner.is_none() && !it.service
         });
-        let tokens = tokens.map(|it| Token {
+        let tokens = own.cloned().map(|it| Token {
             noun: ACCESS_TOKENS,
+            is_untraceable: it
+                .created_by
+                .as_ref()
+                .is_some_and(|by| !is_known(by, &it.created_at) && limits::token_name("name", by).is_ok()),
             name: it.name,
             creator: it.created_by,
             owner: it.person,
@@ -351,6 +366,18 @@ impl Search<'_> {
                 warnings.push(Remainder::theirs(format!(
                     "{place} still has {kind} without an owner that {name} has created. \
                      To delete them, run `{holm} {noun} token delete {theirs}`"
+                )));
+            }
+            let untraceable = names(&|it| {
+                it.is_untraceable
+                    && !created.contains(&it.name.as_str())
+                    && self.state.access.person_named(&it.name).is_none()
+            });
+            if self.is_removal() && !untraceable.is_empty() {
+                warnings.push(Remainder::theirs(format!(
+                    "{place} has {kind} without an owner that were created with a deleted token, which {name} may have had. \
+                     To delete them, run `{holm} {noun} token delete {}`",
+                    untraceable.join(" ")
                 )));
             }
             let unknown = names(&|it| it.creator.is_none()).join(", ");

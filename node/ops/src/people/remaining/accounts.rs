@@ -17,7 +17,10 @@ impl Search<'_> {
         let others = access.people.values().filter(|it| {
             let has_account = access.sso.as_ref().is_some_and(|sso| sso.issuer == it.issuer);
             let has_access = has_account || access.tokens_of(it).any(|token| token.person.is_some());
-            it.removed_at.is_none() && self.caller.cells.is_empty() && has_access
+            it.removed_at.is_none()
+                && Some(it.id) != self.staying
+                && self.caller.cells.is_empty()
+                && has_access
         });
         let shown = self.person.map(Likeness::of_shown).unwrap_or_default();
         let is_shown = |name: &Likeness| shown.iter().any(|own| own.resembles(name));
