@@ -113,7 +113,13 @@ pub fn ask(file: Option<&Path>, is_new: bool) -> Result<String, Error> {
 }
 
 pub fn unreadable_passphrase(error: &passphrase::Error) -> Error {
-    let hint = if let passphrase::Error::File(_, cause) = error { file_hint(cause) } else { None };
+    let hint = match error {
+        passphrase::Error::File(_, cause) if cause.kind() == std::io::ErrorKind::InvalidData => {
+            Some("save the file as UTF-8")
+        }
+        passphrase::Error::File(_, cause) => file_hint(cause),
+        _ => None,
+    };
     Error::Usage { detail: with_cause(error), hint: hint.map(str::to_owned) }
 }
 

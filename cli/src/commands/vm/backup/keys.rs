@@ -96,7 +96,7 @@ impl Keyring {
 fn advice(is_new: bool) -> String {
     let copy =
         if is_new { ". Keep a copy outside the cluster, because you cannot restore without it" } else { "" };
-    format!("write the passphrase into that file, use --passphrase-file, or set {VARIABLE}{copy}")
+    format!("write the passphrase into that file as UTF-8, use --passphrase-file, or set {VARIABLE}{copy}")
 }
 
 /// Whether reading the file again would fail again.
