@@ -34,6 +34,7 @@ fn other_projects_use_an_image_only_while_it_is_shared() {
         }
     };
     as_ben(&mut site, &|site| {
+        site.bad("vm create spy --memory 64M --image server", &["is private"]);
         site.good("vm create own --memory 64M --image template");
         assert_refused(site);
         assert!(!site.good("image list").contains("server"));
