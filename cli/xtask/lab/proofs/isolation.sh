@@ -1,7 +1,7 @@
 #!/bin/bash
 # Two Linux guests run on the network `default` of a closed cluster, with default settings:
 # - a guest cannot mount an export of Debian's NFS server that its host mounts, until an administrator allows low ports;
-# - it does not reach the SSH server of either host;
+# - it does not reach a service of either host, until an administrator allows it;
 # - a capture of the LAN has none of the data that the guests exchange.
 # needs: two-hosts busybox
 source /lab/capture.sh
@@ -24,18 +24,18 @@ guest_lists_export() {
     inside left 'mount -t nfs4 -o vers=4.1,addr=192.0.2.50,soft,timeo=100 192.0.2.50:/srv/backups /mnt && ls /mnt && umount /mnt'
 }
 
-greeting_of() {
-    inside left "nc -w 5 $1 22 </dev/null 2>/dev/null | cut -c 1-3 | head -n 1"
+start_service() {
+    setsid socat TCP-LISTEN:5432,fork,reuseaddr 'SYSTEM:echo hello' </dev/null &>/dev/null &
 }
 
-is_greeted_by() {
-    [ "$(greeting_of "$1")" = SSH ]
-}
+# Prints a greeting for each address of a host at which the guest reaches the service.
+greet='for it in 10.86.0.1 192.0.2.1 192.0.2.2; do nc -w 3 $it 5432 </dev/null 2>/dev/null & done; wait'
 
 ip link set eth0 mtu 1500
 for host in "${hosts[@]}"; do
     booted "$host"
     on "$host" ip link set eth0 mtu 1500
+    on "$host" start_service
 done
 start_file_server
 start_cluster
@@ -48,12 +48,10 @@ inside left 'mkdir /mnt; for module in sunrpc netfs grace lockd nfs dns_resolver
 refusal=$(guest_lists_export)
 echo "the export in the guest: $refusal"
 [[ $refusal == *'not permitted'* || $refusal == *'ermission denied'* ]] || fail "the server has not refused the guest"
-for address in 10.86.0.1 192.0.2.1 192.0.2.2; do
-    same "SSH at $address" "$(greeting_of $address)" ''
-done
+same "greetings of the hosts" "$(inside left "$greet")" ''
 is_encrypted default default
 
-run holm network set default --allow low-ports,host:22
-until_so 120 "the guest reaches SSH" is_greeted_by 192.0.2.2
+run holm network set default --allow low-ports,host:5432
+until_so 60 "the guest reaches the service at all three addresses" prints left "$greet" 'hello hello hello'
 same "the export in the guest, with low ports" "$(guest_lists_export)" file
 no_differences
