@@ -35,7 +35,7 @@ impl Filter for Networks {
         match request.network_needs.security_groups && !firewall::can_filter(host.node) {
             true => "install a kernel with the modules nf_tables and nft_ct on the node".to_owned(),
             false => {
-                "install wireguard-tools on the node, and run `holm check` if that is not enough".to_owned()
+                "install wireguard-tools and a kernel with WireGuard on the node, or run `holm network set NAME --encryption off`".to_owned()
             }
         }
     }
