@@ -62,7 +62,7 @@ fn other_projects_use_an_image_only_while_it_is_shared() {
 }
 
 #[test]
-fn tenant_saves_a_vm_of_a_cell_whose_image_is_no_longer_shared() {
+fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
     let Some((mut top, cell)) = Cluster::down().zip(Cluster::down()) else { return };
     for site in [&top, &cell] {
         site.good("dev up --nodes 1 --hypervisor simulated");
@@ -73,13 +73,19 @@ fn tenant_saves_a_vm_of_a_cell_whose_image_is_no_longer_shared() {
     let ben = top.close_with_token("ben --role operator --project shop");
     cell.good(&format!("cell join {} --name berlin", top.good("cell token create").trim()));
     top.good("vm create till --project shop --image server --memory 64M --disk 1G --cell berlin");
+    assert_eq!(cell.json("image show server")["shared"], true);
     top.good("image set server --property holm:shared-");
+    assert_eq!(cell.json("image show server")["shared"], false);
 
-    top.variables = ben;
+    let root = std::mem::replace(&mut top.variables, ben);
     std::fs::create_dir(top.path("saved")).unwrap();
     top.good("vm backup till --to @/saved");
     // The image and its key.
     assert_eq!(std::fs::read_dir(top.path("saved/images")).unwrap().count(), 2);
+
+    top.variables = root;
+    cell.dev.kill_daemons();
+    top.bad("image set server --property holm:shared=false", &["still be shared in these cells: berlin"]);
 }
 
 #[test]

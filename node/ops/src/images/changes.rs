@@ -5,7 +5,7 @@ use holm_model::access::AccessRole;
 use holm_model::image::{
     BOOT_HELPER, FROM_VM, GUEST_AGENT, INITRAMFS, ISO, MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, SHARED,
 };
-use holm_model::reply::Kind;
+use holm_model::reply::{Kind, Outcome};
 use holm_model::{Command, ImageId, State, command, limits};
 use holm_node_base::app::App;
 use uuid::Uuid;
@@ -89,7 +89,8 @@ pub async fn update(
         .filter(|(_, value)| value.is_some())
         .try_for_each(|(key, _)| check_has_effect(key))?;
     sharing::check_request(&intent.caller, body.properties.get(SHARED).and_then(Option::as_ref))?;
-    perform(&app.raft, intent, Basis::Fresh, |state| {
+    let before = app.raft.state();
+    let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
         let id = find_in(state, &intent.project, name, stage)?;
         let PatchImage { name, mut properties } = body.clone();
         if let Some(image) = state.images.get(&id) {
@@ -97,5 +98,14 @@ pub async fn update(
         }
         Ok(Command::UpdateImage(command::UpdateImage { id, name, properties, expected: intent.expected }))
     })
-    .await
+    .await?;
+    let state = &accepted.published.state;
+    if let Outcome::Image(id) = &accepted.done.outcome
+        && let Some(image) = state.images.get(id).filter(|it| !it.is_shared())
+        && (body.properties.contains_key(SHARED)
+            || before.state.images.get(id).is_some_and(|it| it.is_shared()))
+    {
+        sharing::end_in_cells(app, state, image).await?;
+    }
+    Ok(accepted)
 }

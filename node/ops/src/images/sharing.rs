@@ -1,13 +1,21 @@
 //! Refuses the use of another project's private image, and lets only administrators share one.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
+use futures::future::join_all;
 use holm_api::Code;
+use holm_model::State;
 use holm_model::access::AccessRole;
+use holm_model::cell::Cell;
 use holm_model::image::{Image, SHARED};
+use holm_node_base::app::App;
+use holm_node_cells::client::CellClient;
 
 use crate::{Caller, Failure, Result};
 
+/// Clients repeat a request after five seconds.
+const CELL_TIMEOUT: Duration = Duration::from_secs(4);
 const SHARING: &str = "sharing an image with all projects";
 
 /// Checks that `project` can make a new VM, root disk or volume from the image.
@@ -49,4 +57,26 @@ pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
         None | Some("false") => Ok(()),
         Some(_) => Err(Failure::invalid("properties", format!("`{SHARED}` must be true or false"))),
     }
+}
+
+/// Makes the copies of an image that is not shared private too. A cell's last report can lack a new copy, so all cells are asked.
+pub async fn end_in_cells(app: &App, state: &State, image: &Image) -> Result<()> {
+    let Image { name, project, sha256, .. } = image;
+    let is_left = async |cell: &Cell| {
+        let client = CellClient::new(app, cell.id);
+        let ending = app.links.within(cell.id, CELL_TIMEOUT, client.unshare_image(project, sha256));
+        let has_ended = cell.up && ending.await.is_ok_and(|it| it.is_ok());
+        (!has_ended && cell.holds(image)).then(|| cell.name.clone())
+    };
+    let left = Vec::from_iter(join_all(state.cells.cells.values().map(is_left)).await.into_iter().flatten());
+    if left.is_empty() {
+        return Ok(());
+    }
+    let detail = format!(
+        "image `{name}` is private here, but may still be shared in these cells: {}",
+        left.join(", ")
+    );
+    Err(Failure::new(Code::CellUnreachable, detail).hint(format!(
+        "when `holm cell list` shows them as up, run `holm image set {name} --property {SHARED}=false --project {project}`"
+    )))
 }
