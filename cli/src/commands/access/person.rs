@@ -116,7 +116,8 @@ async fn remove(cx: &Context, name: &str, query: &RemovePersonQuery) -> Result<(
         detail: format!("{person} was removed, but probably still has access"),
         hint: Some(
             "follow the advice in the warnings, except for a namesake. If a token belongs to someone else or to a program, \
-             record that with `holm access person link PERSON TOKEN` or `holm access person unlink TOKEN`"
+             record that with `holm access person link PERSON TOKEN` or `holm access person unlink TOKEN`. For a cell's \
+             token, add `--in-cell CELL` to the latter"
                 .into(),
         ),
     })

@@ -222,6 +222,25 @@ fn removal_fails_while_a_token_has_lost_its_creator() {
 }
 
 #[test]
+fn reused_or_handed_over_token_hides_nothing_in_a_cell() {
+    let Some((top, _cell)) = top_and_cell() else { return };
+    top.good("access person set sam");
+    for (token, made) in [("ci --service", "first"), ("laptop --owner sam", "second")] {
+        let login = top.good(&format!("access token create {token} --role administrator"));
+        assert!(succeeds(
+            &top,
+            &login,
+            &format!("--in-cell berlin access token create {made} --role reader")
+        ));
+    }
+    for line in ["token delete ci", "token create ci --role reader", "person unlink laptop"] {
+        top.good(&format!("access {line}"));
+    }
+    let (code, errors) = confirmed_removal(&top, "sam");
+    assert!(code == 1 && errors.contains("delete first`") && errors.contains("delete second`"), "{errors}");
+}
+
+#[test]
 fn deleting_one_token_advises_nothing_against_its_owner() {
     let Some(site) = closed(1) else { return };
     site.good("access person set dan");

@@ -5,7 +5,7 @@ mod accounts;
 use std::time::Duration;
 
 use futures::future::join_all;
-use holm_model::access::{AccessRole, AccessToken, Person, is_reserved_name};
+use holm_model::access::{AccessRole, AccessToken, Creator, Person, is_reserved_name};
 use holm_model::cell::Cell;
 use holm_model::{State, limits};
 use holm_node_base::app::App;
@@ -61,7 +61,13 @@ pub async fn find(app: &App, caller: &Caller, name: &str, before: &State, state:
     names.extend(person.iter().flat_map(|it| it.email.iter().chain([&it.name])).map(String::as_str));
     let mut likenesses = person.map(Likeness::of_person).unwrap_or_default();
     likenesses.push(Likeness::of(name));
-    let created = before.access.created_by(name);
+    let mut created = before.access.created_by(name);
+    if staying.is_some() {
+        let is_its =
+            |creator: Option<&Creator>| creator.is_some_and(|it| it.token == deleted.map(|it| it.secret));
+        created.unowned.retain(|it| is_its(it.creator.as_deref()));
+        created.join_tokens.retain(|it| is_its(it.creator.as_deref()));
+    }
     let is_service = |name: &String| state.access.access_tokens.get(name).is_some_and(|it| it.is_service);
     let unowned = created.unowned.iter().map(|it| it.name.clone()).filter(|it| !is_service(it));
     let created_here = unowned.chain(created.join_tokens.iter().map(|it| it.id.to_string())).collect();
@@ -131,13 +137,25 @@ impl Search<'_> {
         self.names.iter().any(|own| *own == name || is_same_address(own, name))
     }
 
-    /// Whether the person has or had a token with this name. It must not have been another's when `later` was created.
+    /// Whether the person has or had a token with this name. A new token must not have had the name when `later` was created.
     fn had_token(&self, name: &str, later: Option<&Token>) -> bool {
-        let Some(person) = self.person.filter(|it| it.token_names.contains_key(name)) else { return false };
-        let present = self.state.access.access_tokens.get(name).filter(|it| it.person != Some(person.id));
+        let Some((person, since)) = self.person.and_then(|it| Some((it, it.token_names.get(name)?))) else {
+            return false;
+        };
+        let present = self.state.access.access_tokens.get(name);
+        let present = present.filter(|it| it.person != Some(person.id) && it.created_at > *since);
         present
             .zip(later.and_then(|it| it.created_at.as_ref()))
             .is_none_or(|(it, at)| *at < timestamp(it.created_at))
+    }
+
+    /// Whether a token of this cluster with a known holder had this name at that time. A name can be reused.
+    fn is_known_creator(&self, name: &str, at: &holm_api::Timestamp) -> bool {
+        let access = &self.state.access;
+        let owned = access.people.values().filter_map(|it| it.token_names.get(name).copied());
+        owned
+            .chain(access.access_tokens.get(name).map(|it| it.created_at))
+            .any(|since| timestamp(since) <= *at)
     }
 
     fn resembles(&self, other: &Likeness) -> bool {
@@ -157,7 +175,9 @@ impl Search<'_> {
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
             created_at: Some(timestamp(it.created_at)),
             is_untraceable: it.creator.as_ref().is_some_and(|creator| {
-                creator.person.is_none() && creator.token.is_some_and(|it| access.token_of(it).is_none())
+                creator.person.is_none()
+                    && creator.token.is_some_and(|it| access.token_of(it).is_none())
+                    && !self.is_known_creator(&creator.name, &timestamp(it.created_at))
             }),
             has_expired: it.has_expired(now),
         });
@@ -262,11 +282,8 @@ impl Search<'_> {
         let access = &self.state.access;
         let is_known = |creator: &String, at: &holm_api::Timestamp| {
             is_reserved_name(creator)
-                || access.access_tokens.contains_key(creator)
-                || access
-                    .people
-                    .values()
-                    .any(|it| it.name == *creator || it.token_names.contains_key(creator))
+                || access.person_named(creator).is_some()
+                || self.is_known_creator(creator, at)
                 || tokens.iter().any(|it| {
                     it.person.as_ref() == Some(creator) || it.name == *creator && it.created_at <= *at
                 })

@@ -67,6 +67,8 @@ impl Cx<'_> {
         let credentials = access.credentials_of(token.secret).map(|(it, _)| it);
         let changed: Vec<_> = credentials.chain([token]).cloned().collect();
         let (former, created_at) = (token.person.filter(|id| Some(*id) != person), token.created_at);
+        // The former owner keeps the name, because they can have created tokens in cells with this one.
+        let former = former.filter(|_| !self.supports(Feature::TokenOwners));
         if let Some(former) = former.and_then(|id| self.state.access.people.get_mut(&id)) {
             former.token_names.remove(name);
         }
