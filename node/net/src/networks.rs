@@ -141,6 +141,8 @@ impl Networks {
         let mut errors = self.host.perform(&mut netlink, &todo);
         let has_rules = !errors.iter().any(|error| matches!(error, Error::Tables(_)));
         let isolating = todo.tables.iter().filter(|_| has_rules && safe.isolated_networks().next().is_some());
+        // The relays have tables of other families, which the kernel may have refused.
+        let isolating = isolating.filter(|table| matches!(table.family, Family::Bridge | Family::Inet));
         self.isolating = isolating.map(|table| (table.family, table.name.clone())).collect();
         if urgency == Urgency::Normal && has_rules {
             errors.extend(self.low_ports.close(safe).map_err(Error::LowPorts).err());
