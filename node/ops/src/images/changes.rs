@@ -89,7 +89,6 @@ pub async fn update(
         .filter(|(_, value)| value.is_some())
         .try_for_each(|(key, _)| check_has_effect(key))?;
     sharing::check_request(&intent.caller, body.properties.get(SHARED).and_then(Option::as_ref))?;
-    let before = app.raft.state();
     let accepted = perform(&app.raft, intent, Basis::Fresh, |state| {
         let id = find_in(state, &intent.project, name, stage)?;
         let PatchImage { name, mut properties } = body.clone();
@@ -102,8 +101,8 @@ pub async fn update(
     let state = &accepted.published.state;
     if let Outcome::Image(id) = &accepted.done.outcome
         && let Some(image) = state.images.get(id).filter(|it| !it.is_shared())
-        && (body.properties.contains_key(SHARED)
-            || before.state.images.get(id).is_some_and(|it| it.is_shared()))
+        && [SHARED, FROM_VM, ISO].iter().any(|key| body.properties.contains_key(*key))
+        && intent.rehearsal.is_none()
     {
         sharing::end_in_cells(app, state, image).await?;
     }

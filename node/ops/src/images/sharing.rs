@@ -9,6 +9,8 @@ use holm_model::State;
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 use holm_model::image::{Image, SHARED};
+use holm_model::project::DEFAULT;
+use holm_model::version::Feature;
 use holm_node_base::app::App;
 use holm_node_cells::client::CellClient;
 
@@ -62,11 +64,18 @@ pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
 /// Makes the copies of an image that is not shared private too. A cell's last report can lack a new copy, so all cells are asked.
 pub async fn end_in_cells(app: &App, state: &State, image: &Image) -> Result<()> {
     let Image { name, project, sha256, .. } = image;
+    // Copies are found by their digest.
+    if state.images.values().any(|it| it.is_shared() && it.project == *project && it.sha256 == *sha256) {
+        return Ok(());
+    }
     let is_left = async |cell: &Cell| {
         let client = CellClient::new(app, cell.id);
         let ending = app.links.within(cell.id, CELL_TIMEOUT, client.unshare_image(project, sha256));
-        let has_ended = cell.up && ending.await.is_ok_and(|it| it.is_ok());
-        (!has_ended && cell.holds(image)).then(|| cell.name.clone())
+        let has_failed = if cell.up { !ending.await.is_ok_and(|it| it.is_ok()) } else { cell.holds(image) };
+        // The previous release shares every image of `default`.
+        let version = cell.summary.as_ref().and_then(|it| it.version);
+        let shares_all = project == DEFAULT && version < Some(Feature::SharedImages.version());
+        (has_failed || shares_all && cell.holds(image)).then(|| cell.name.clone())
     };
     let left = Vec::from_iter(join_all(state.cells.cells.values().map(is_left)).await.into_iter().flatten());
     if left.is_empty() {
@@ -77,6 +86,6 @@ pub async fn end_in_cells(app: &App, state: &State, image: &Image) -> Result<()>
         left.join(", ")
     );
     Err(Failure::new(Code::CellUnreachable, detail).hint(format!(
-        "when `holm cell list` shows them as up, run `holm image set {name} --property {SHARED}=false --project {project}`"
+        "when they are up and have finished their upgrade, run `holm image set {name} --property {SHARED}=false --project {project}`"
     )))
 }
