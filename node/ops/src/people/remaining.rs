@@ -137,25 +137,17 @@ impl Search<'_> {
         self.names.iter().any(|own| *own == name || is_same_address(own, name))
     }
 
-    /// Whether the person has or had a token with this name. A new token must not have had the name when `later` was created.
+    /// Whether the person has or had a token with this name. Another person's new token must not have had it when `later` was created.
     fn had_token(&self, name: &str, later: Option<&Token>) -> bool {
         let Some((person, since)) = self.person.and_then(|it| Some((it, it.token_names.get(name)?))) else {
             return false;
         };
         let present = self.state.access.access_tokens.get(name);
-        let present = present.filter(|it| it.person != Some(person.id) && it.created_at > *since);
+        let present =
+            present.filter(|it| it.person.is_some_and(|id| id != person.id) && it.created_at > *since);
         present
             .zip(later.and_then(|it| it.created_at.as_ref()))
             .is_none_or(|(it, at)| *at < timestamp(it.created_at))
-    }
-
-    /// Whether a token of this cluster with a known holder had this name at that time. A name can be reused.
-    fn is_known_creator(&self, name: &str, at: &holm_api::Timestamp) -> bool {
-        let access = &self.state.access;
-        let owned = access.people.values().filter_map(|it| it.token_names.get(name).copied());
-        owned
-            .chain(access.access_tokens.get(name).map(|it| it.created_at))
-            .any(|since| timestamp(since) <= *at)
     }
 
     fn resembles(&self, other: &Likeness) -> bool {
@@ -175,9 +167,7 @@ impl Search<'_> {
             owner: it.person.and_then(|id| access.people.get(&id)).map(|it| it.name.clone()),
             created_at: Some(timestamp(it.created_at)),
             is_untraceable: it.creator.as_ref().is_some_and(|creator| {
-                creator.person.is_none()
-                    && creator.token.is_some_and(|it| access.token_of(it).is_none())
-                    && !self.is_known_creator(&creator.name, &timestamp(it.created_at))
+                creator.person.is_none() && creator.token.is_some_and(|it| access.token_of(it).is_none())
             }),
             has_expired: it.has_expired(now),
         });
@@ -283,7 +273,7 @@ impl Search<'_> {
         let is_known = |creator: &String, at: &holm_api::Timestamp| {
             is_reserved_name(creator)
                 || access.person_named(creator).is_some()
-                || self.is_known_creator(creator, at)
+                || access.access_tokens.get(creator).is_some_and(|it| timestamp(it.created_at) <= *at)
                 || tokens.iter().any(|it| {
                     it.person.as_ref() == Some(creator) || it.name == *creator && it.created_at <= *at
                 })
