@@ -84,7 +84,12 @@ fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
     assert_eq!(std::fs::read_dir(top.path("saved/images")).unwrap().count(), 2);
 
     top.variables = root;
+    top.good("image set server --property holm:shared=true");
     cell.dev.kill_daemons();
+    let file = "version: 1\nname: own\nimages:\n  - name: server\n    properties: {'holm:shared': 'false'}\n";
+    std::fs::write(top.path("site.yaml"), file).unwrap();
+    top.bad("apply --file @/site.yaml", &["still be shared in these cells: berlin"]);
+    assert_eq!(top.json("image show server")["shared"], true);
     top.bad("image set server --property holm:shared=false", &["still be shared in these cells: berlin"]);
 }
 

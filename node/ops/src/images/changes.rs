@@ -100,11 +100,10 @@ pub async fn update(
     .await?;
     let state = &accepted.published.state;
     if let Outcome::Image(id) = &accepted.done.outcome
-        && let Some(image) = state.images.get(id).filter(|it| !it.is_shared())
+        && let Some(image) = state.images.get(id)
         && [SHARED, FROM_VM, ISO].iter().any(|key| body.properties.contains_key(*key))
-        && intent.rehearsal.is_none()
     {
-        sharing::end_in_cells(app, state, image).await?;
+        sharing::end_in_cells(app, intent, state, image).await?;
     }
     Ok(accepted)
 }

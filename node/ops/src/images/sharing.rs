@@ -14,7 +14,7 @@ use holm_model::version::Feature;
 use holm_node_base::app::App;
 use holm_node_cells::client::CellClient;
 
-use crate::{Caller, Failure, Result};
+use crate::{Caller, Failure, Intent, Result};
 
 /// Clients repeat a request after five seconds.
 const CELL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -33,16 +33,21 @@ pub fn refusal(image: &Image, project: &str) -> Failure {
     ))
 }
 
+/// The image with these changes to its properties.
+pub fn changed(image: &Image, changes: &BTreeMap<String, Option<String>>) -> Image {
+    let mut after = image.clone();
+    after.properties.retain(|key, _| !changes.contains_key(key));
+    after.properties.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
+    after
+}
+
 /// Completes `changes` to the properties of `image`, so that only an administrator's changes can share it.
 pub fn keep_private(
     caller: &Caller,
     image: &Image,
     changes: &mut BTreeMap<String, Option<String>>,
 ) -> Result<()> {
-    let mut after = image.clone();
-    after.properties.retain(|key, _| !changes.contains_key(key));
-    after.properties.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
-    if image.is_shared() || !after.is_shared() || caller.role == AccessRole::Administrator {
+    if image.is_shared() || !changed(image, changes).is_shared() || caller.role == AccessRole::Administrator {
         return Ok(());
     }
     if changes.contains_key(SHARED) {
@@ -61,11 +66,14 @@ pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
     }
 }
 
-/// Makes the copies of an image that is not shared private too. A cell's last report can lack a new copy, so all cells are asked.
-pub async fn end_in_cells(app: &App, state: &State, image: &Image) -> Result<()> {
+/// Makes the copies of the image private, unless it is shared. A cell's last report can lack a new copy, so all cells are asked.
+pub async fn end_in_cells(app: &App, intent: &Intent, state: &State, image: &Image) -> Result<()> {
     let Image { name, project, sha256, .. } = image;
     // Copies are found by their digest.
-    if state.images.values().any(|it| it.is_shared() && it.project == *project && it.sha256 == *sha256) {
+    let is_twin = |it: &&Image| it.id != image.id && it.project == *project && it.sha256 == *sha256;
+    if intent.rehearsal.is_some()
+        || state.images.values().filter(is_twin).chain([image]).any(Image::is_shared)
+    {
         return Ok(());
     }
     let is_left = async |cell: &Cell| {
@@ -81,10 +89,7 @@ pub async fn end_in_cells(app: &App, state: &State, image: &Image) -> Result<()>
     if left.is_empty() {
         return Ok(());
     }
-    let detail = format!(
-        "image `{name}` is private here, but may still be shared in these cells: {}",
-        left.join(", ")
-    );
+    let detail = format!("image `{name}` may still be shared in these cells: {}", left.join(", "));
     Err(Failure::new(Code::CellUnreachable, detail).hint(format!(
         "when they are up and have finished their upgrade, run `holm image set {name} --property {SHARED}=false --project {project}`"
     )))

@@ -13,6 +13,7 @@ use holm_site_file::{Step, VmStep, Work};
 use super::{config, link, live};
 use crate::backups::schedules;
 use crate::images::changes::{self, Stage};
+use crate::images::sharing;
 use crate::vms::{attachments, create, interfaces, reimage, resize, settings};
 use crate::{Failure, Intent, Result, images, networks, security_groups, snapshots, vms, volumes};
 
@@ -30,6 +31,11 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
         }
         Work::SetLink(body) => drop(link::replace(app, intent, body).await?),
         Work::PatchImage(body) => {
+            // The cells come first, because a repeated file finds no difference after the top has changed.
+            if let Some(image) = state.find_image(intent.project.name(), name).filter(|it| it.is_shared()) {
+                let after = sharing::changed(image, &body.properties);
+                Box::pin(sharing::end_in_cells(app, intent, state, &after)).await?;
+            }
             drop(changes::update(app, intent, name, body, Some(Stage::Complete)).await?)
         }
         Work::CreateGroup(body) => drop(security_groups::create(app, intent, body).await?),
