@@ -188,7 +188,8 @@ impl Search<'_> {
         let (now, name) = (self.app.raft.now(), self.name);
         let made = self.state.access.access_tokens.values().filter(|it| {
             let is_made = it.creator.as_ref().zip(self.deleted).is_some_and(|(creator, deleted)| {
-                it.person.is_some() && it.person == creator.person && creator.token == Some(deleted.secret)
+                let is_inherited = it.person.is_some() && [creator.person, self.staying].contains(&it.person);
+                is_inherited && creator.token == Some(deleted.secret)
             });
             is_made && !it.has_expired(now) && self.caller.includes(&it.grant())
         });
