@@ -97,12 +97,7 @@ fn node_that_removes_itself_leaves_its_records_and_no_gap() {
         let (name, api) = (field(&cluster, 2, "name"), endpoint(&cluster, 2));
         delete_vm(&cluster, 2);
         until_copied_to(&cluster, 0);
-        let line = format!("--endpoint {api} node remove {name}");
-        let output = until_some(&line, || {
-            Some(cluster.run(&line)).filter(|it| it.status.success() || cluster.list("node list").len() < 3)
-        });
-        // A busy node can miss the client's time limit, and refuses the repetition once it is removed.
-        let warnings = output.status.success().then(|| String::from_utf8(output.stderr).unwrap())?;
+        let warnings = remove(&cluster, &format!("--endpoint {api} node remove {name}"));
         let is_late = warnings.contains("it had not finished copying them");
         assert_eq!(warnings.contains("audit"), is_late, "{warnings}");
         (!is_late).then_some(Some((cluster, name)))
