@@ -121,10 +121,9 @@ paste_lines() {
 paste_text() {
     enter first 'echo ready-$((20)); head -n 20 | md5sum'
     paste_lines 20
-    # This paste needs two messages, and an emulated host would take many minutes to echo it. The guest prints dots
-    # instead. It is far slower than the input, and Cloud Hypervisor v53.0 raises no interrupt for input that is waiting.
-    local copy='{ print >"/paste"; printf "."; fflush() } NR == 520 { exit }'
-    enter first "stty -echo; echo ready-\$((520)); awk '$copy'; stty echo; md5sum </paste"
+    # This paste needs two messages, and an emulated host would take many minutes to echo it. The guest is silent
+    # meanwhile, so only the input itself can raise its interrupts.
+    enter first 'stty -echo; echo ready-$((520)); head -n 520 | md5sum; stty echo'
     paste_lines 520
 }
 
