@@ -49,8 +49,8 @@ pub fn source_towards(remote: IpAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-const PLAIN_TEXT: &str = "For plain text, a network needs `holm network set NAME --encryption off`, and replicated disks \
-     need `holm cluster policy set --trusted-link CIDR`";
+const PLAIN_TEXT: &str = "Replicated disks can instead use a dedicated link: `holm cluster policy set --trusted-link CIDR`. \
+     A network works without WireGuard only with `--encryption off`";
 
 /// Why the mesh cannot be used.
 #[derive(Debug, thiserror::Error)]
