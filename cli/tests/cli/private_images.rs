@@ -1,5 +1,7 @@
 //! An image that may contain an existing system stays in its project.
 
+use holm_testing::{PATIENCE, Wait};
+
 use crate::cluster::{Cluster, noise};
 
 #[test]
@@ -85,12 +87,19 @@ fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
 
     top.variables = root;
     top.good("image set server --property holm:shared=true");
+    cell.good("image set server --property holm:shared=true");
     cell.dev.kill_daemons();
     let file = "version: 1\nname: own\nimages:\n  - name: server\n    properties: {'holm:shared': 'false'}\n";
     std::fs::write(top.path("site.yaml"), file).unwrap();
-    top.bad("apply --file @/site.yaml", &["still be shared in these cells: berlin"]);
-    assert_eq!(top.json("image show server")["shared"], true);
+    let warnings = top.warnings("apply --file @/site.yaml");
+    assert!(warnings.contains("still be shared in these cells: berlin"), "{warnings}");
+    assert_eq!(top.json("image show server")["shared"], false);
     top.bad("image set server --property holm:shared=false", &["still be shared in these cells: berlin"]);
+    cell.good("dev up --nodes 1 --hypervisor simulated");
+    let mut wait = Wait::up_to(PATIENCE);
+    while cell.json("image show server")["shared"] == true {
+        assert!(wait.pause(), "the cell still shares the image");
+    }
 }
 
 #[test]

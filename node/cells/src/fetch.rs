@@ -264,6 +264,13 @@ async fn record_arrival(app: &Shared, wanted: &WantedImage) -> Result<(), String
 }
 
 async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) -> Result<(), String> {
+    let mut properties = wanted.properties.clone();
+    // The top can end the sharing during the transfer.
+    if let Some(top) = &app.raft.state().state.top
+        && top.common.withdrawals.iter().any(|it| it.covers(&wanted.project, &wanted.sha256))
+    {
+        properties.insert(SHARED.to_owned(), false.to_string());
+    }
     let command = Command::CreateImage(CreateImage {
         id: wanted.id,
         name: wanted.name.clone(),
@@ -271,7 +278,7 @@ async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) 
         size_bytes: wanted.size_bytes,
         sha256: wanted.sha256.clone(),
         holder,
-        properties: wanted.properties.clone(),
+        properties,
         disk: wanted.disk.clone(),
     });
     propose(app, wanted, command).await?;

@@ -24,6 +24,5 @@ pub mod take_back;
 pub mod tasks;
 pub mod top_actor;
 pub mod top_client;
-mod unshare;
 pub mod updates;
 mod wanted_image;

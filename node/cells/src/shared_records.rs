@@ -1,4 +1,5 @@
-//! The records that a top shares with all its cells: projects, flavors, key pairs, access tokens and quota shares.
+//! The records that a top shares with all its cells: projects, flavors, key pairs, access tokens, quota shares and the images
+//! that are no longer shared.
 
 use std::collections::BTreeMap;
 
@@ -30,6 +31,7 @@ pub fn for_cell(state: &State, cell: ClusterId) -> CopyCommon {
             .iter()
             .map(|(project, limits)| (project.clone(), lent(state, cell, project, limits)))
             .collect(),
+        withdrawals: state.withdrawals_for_cell(cell).collect(),
     }
 }
 

@@ -2,6 +2,7 @@
 
 pub mod adoption;
 pub mod arrival;
+pub(crate) mod confirmation;
 pub mod from_top;
 pub mod nodes;
 pub mod repairs;

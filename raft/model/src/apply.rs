@@ -99,6 +99,7 @@ mod vm_image;
 mod volume;
 mod volume_backup;
 mod web_name;
+mod withdrawals;
 mod workflow;
 
 pub use self::availability::{Available, PortSetting};

@@ -52,7 +52,7 @@ impl CellClient {
     }
 
     /// The images that `project` may use in this cell.
-    pub(crate) async fn images(&self, project: &str) -> Result<Vec<Image>, RequestError> {
+    async fn images(&self, project: &str) -> Result<Vec<Image>, RequestError> {
         let headers = [(holm::PROJECT, project.to_owned()), (holm::CALLER, self.caller())];
         let (mut images, mut marker) = (Vec::new(), String::new());
         loop {

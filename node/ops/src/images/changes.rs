@@ -94,6 +94,7 @@ pub async fn update(
         let PatchImage { name, mut properties } = body.clone();
         if let Some(image) = state.images.get(&id) {
             sharing::keep_private(&intent.caller, image, &mut properties)?;
+            sharing::check_version(state, image, &properties)?;
         }
         Ok(Command::UpdateImage(command::UpdateImage { id, name, properties, expected: intent.expected }))
     })
@@ -101,9 +102,10 @@ pub async fn update(
     let state = &accepted.published.state;
     if let Outcome::Image(id) = &accepted.done.outcome
         && let Some(image) = state.images.get(id)
+        && intent.rehearsal.is_none()
         && [SHARED, FROM_VM, ISO].iter().any(|key| body.properties.contains_key(*key))
     {
-        sharing::end_in_cells(app, intent, state, image).await?;
+        sharing::check_cells(app, state, image).await?;
     }
     Ok(accepted)
 }

@@ -9,12 +9,12 @@ use holm_model::State;
 use holm_model::access::AccessRole;
 use holm_model::cell::Cell;
 use holm_model::image::{Image, SHARED};
-use holm_model::project::DEFAULT;
 use holm_model::version::Feature;
 use holm_node_base::app::App;
-use holm_node_cells::client::CellClient;
 
-use crate::{Caller, Failure, Intent, Result};
+use crate::cells::confirmation::confirms;
+use crate::versions::require_feature;
+use crate::{Caller, Failure, Result};
 
 /// Clients repeat a request after five seconds.
 const CELL_TIMEOUT: Duration = Duration::from_secs(4);
@@ -34,7 +34,7 @@ pub fn refusal(image: &Image, project: &str) -> Failure {
 }
 
 /// The image with these changes to its properties.
-pub fn changed(image: &Image, changes: &BTreeMap<String, Option<String>>) -> Image {
+fn changed(image: &Image, changes: &BTreeMap<String, Option<String>>) -> Image {
     let mut after = image.clone();
     after.properties.retain(|key, _| !changes.contains_key(key));
     after.properties.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
@@ -66,31 +66,44 @@ pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
     }
 }
 
-/// Makes the copies of the image private, unless it is shared. A cell's last report can lack a new copy, so all cells are asked.
-pub async fn end_in_cells(app: &App, intent: &Intent, state: &State, image: &Image) -> Result<()> {
+/// Refuses to end the sharing on a top that cannot yet tell its cells.
+pub fn check_version(state: &State, image: &Image, changes: &BTreeMap<String, Option<String>>) -> Result<()> {
+    let is_ending =
+        (image.is_shared() || changes.contains_key(SHARED)) && !changed(image, changes).is_shared();
+    if is_ending && state.cells.cells.values().any(|cell| cell.holds(image)) {
+        return require_feature(
+            state,
+            Feature::SharedImages,
+            "ending the sharing of an image that cells have",
+        );
+    }
+    Ok(())
+}
+
+/// After a change of the image: fails if it is private in `state`, and a cell with a copy has not confirmed that.
+pub async fn check_cells(app: &App, state: &State, image: &Image) -> Result<()> {
     let Image { name, project, sha256, .. } = image;
-    // Copies are found by their digest.
-    let is_twin = |it: &&Image| it.id != image.id && it.project == *project && it.sha256 == *sha256;
-    if intent.rehearsal.is_some()
-        || state.images.values().filter(is_twin).chain([image]).any(Image::is_shared)
-    {
+    let is_withdrawn = state.cells.withdrawals.contains_key(&(project.clone(), sha256.clone()));
+    if !is_withdrawn || state.shares_file_of(image) {
         return Ok(());
     }
     let is_left = async |cell: &Cell| {
-        let client = CellClient::new(app, cell.id);
-        let ending = app.links.within(cell.id, CELL_TIMEOUT, client.unshare_image(project, sha256));
-        let has_failed = if cell.up { !ending.await.is_ok_and(|it| it.is_ok()) } else { cell.holds(image) };
-        // The previous release shares every image of `default`.
-        let version = cell.summary.as_ref().and_then(|it| it.version);
-        let shares_all = project == DEFAULT && version < Some(Feature::SharedImages.version());
-        (has_failed || shares_all && cell.holds(image)).then(|| cell.name.clone())
+        let is_upgraded = state.cell_supports(cell.id, Feature::SharedImages);
+        // A cell's last report can lack a new copy.
+        let is_left = match is_upgraded && cell.up {
+            true => !confirms(app, state, cell, CELL_TIMEOUT).await,
+            false => cell.holds(image),
+        };
+        is_left.then(|| cell.name.clone())
     };
     let left = Vec::from_iter(join_all(state.cells.cells.values().map(is_left)).await.into_iter().flatten());
     if left.is_empty() {
         return Ok(());
     }
-    let detail = format!("image `{name}` may still be shared in these cells: {}", left.join(", "));
-    Err(Failure::new(Code::CellUnreachable, detail).hint(format!(
-        "when they are up and have finished their upgrade, run `holm image set {name} --property {SHARED}=false --project {project}`"
-    )))
+    let detail = format!(
+        "image `{name}` is private on the top, but may still be shared in these cells: {}",
+        left.join(", ")
+    );
+    Err(Failure::new(Code::CellUnreachable, detail)
+        .hint("each cell ends the sharing by itself when it is up and has finished its upgrade. See `holm cell list`"))
 }

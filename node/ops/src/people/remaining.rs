@@ -14,6 +14,7 @@ use uuid::Uuid;
 use super::address::is_same_address;
 use super::likeness::{Likeness, has_lost_letters_of};
 use crate::access_tokens::cells;
+use crate::cells::confirmation::confirms;
 use crate::{Caller, timestamp};
 
 /// How long a cell has to confirm the deletion, before its tokens are listed.
@@ -206,7 +207,7 @@ impl Search<'_> {
 
     async fn in_cell(&self, cell: &Cell) -> Vec<Remainder> {
         let (place, holm) = addressed(cell);
-        let is_confirmed = self.confirms(cell).await;
+        let is_confirmed = confirms(self.app, self.state, cell, CONFIRM_TIMEOUT).await;
         let (tokens, accounts) = tokio::join!(self.tokens_in(cell), self.accounts_in(cell));
         let mut warnings = self.describe(Some(cell), tokens.as_deref().unwrap_or_default());
         let has_responded = tokens.is_some() && accounts.is_some();
@@ -239,7 +240,7 @@ impl Search<'_> {
     /// A cell that missed a change of its labels still has the tokens for the former ones. The caller may not learn its name.
     async fn in_hidden(&self, cells: &[&Cell], before: &State) -> Option<String> {
         let behind = cells.iter().filter(|cell| cell.common != before.common_as_of());
-        join_all(behind.map(|cell| self.confirms(cell))).await.contains(&false).then(|| {
+        join_all(behind.map(|cell| confirms(self.app, self.state, cell, CONFIRM_TIMEOUT))).await.contains(&false).then(|| {
             format!(
                 "a cell outside your limit has not confirmed the latest changes. If its labels matched earlier, {} may \
                  still have access there until it reaches the top. Ask an administrator of all cells to check \
@@ -247,17 +248,6 @@ impl Search<'_> {
                 self.name
             )
         })
-    }
-
-    /// Waits until the cell has copied the top's present tokens.
-    async fn confirms(&self, cell: &Cell) -> bool {
-        let (mut states, wanted) = (self.app.raft.watch(), self.state.common_as_of());
-        let copied = states.wait_for(|it| {
-            // A cell that is ahead of a restored top has the tokens of a lost state.
-            let present = wanted..=it.state.common_as_of();
-            it.state.cells.cells.get(&cell.id).is_some_and(|cell| present.contains(&cell.common))
-        });
-        cell.up && self.app.links.within(cell.id, CONFIRM_TIMEOUT, copied).await.is_ok_and(|it| it.is_ok())
     }
 
     /// The cell's tokens, except copies of present ones. Names are checked, because they become part of commands.

@@ -13,7 +13,6 @@ use holm_site_file::{Step, VmStep, Work};
 use super::{config, link, live};
 use crate::backups::schedules;
 use crate::images::changes::{self, Stage};
-use crate::images::sharing;
 use crate::vms::{attachments, create, interfaces, reimage, resize, settings};
 use crate::{Failure, Intent, Result, images, networks, security_groups, snapshots, vms, volumes};
 
@@ -30,14 +29,12 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
             return Err(failure.hint("give it a URL or a name from the catalogue as its `source`, or import it with `holm image import`"));
         }
         Work::SetLink(body) => drop(link::replace(app, intent, body).await?),
-        Work::PatchImage(body) => {
-            // The cells come first, because a repeated file finds no difference after the top has changed.
-            if let Some(image) = state.find_image(intent.project.name(), name).filter(|it| it.is_shared()) {
-                let after = sharing::changed(image, &body.properties);
-                Box::pin(sharing::end_in_cells(app, intent, state, &after)).await?;
-            }
-            drop(changes::update(app, intent, name, body, Some(Stage::Complete)).await?)
-        }
+        Work::PatchImage(body) => match changes::update(app, intent, name, body, Some(Stage::Complete)).await
+        {
+            // The change is made, and a cell that is away must not hold up the rest of the file.
+            Err(failure) if failure.code == Code::CellUnreachable => return Ok(vec![failure.with_hint()]),
+            updated => drop(updated?),
+        },
         Work::CreateGroup(body) => drop(security_groups::create(app, intent, body).await?),
         Work::SetRules(body) => set_rules(app, intent, state, body).await?,
         Work::ClearRules => {

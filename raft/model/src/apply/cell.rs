@@ -149,6 +149,9 @@ impl Cx<'_> {
         self.end_loans(c.cell);
         self.withdraw_tokens(c.cell, &cell.name);
         self.state.cells.cells.remove(&c.cell);
+        if self.state.cells.cells.is_empty() {
+            self.state.cells.withdrawals.clear();
+        }
         self.state.fleet.observations.remove(&c.cell);
         self.event(Kind::Cell, c.cell, &cell.name, "removed", codes::cell_removed(&count));
         Ok(Outcome::Cell(c.cell))

@@ -10,10 +10,15 @@ use crate::values::version::Feature;
 use crate::values::{codes, limits};
 
 impl Cx<'_> {
-    /// Changes the labels or the version of `cell`. If it then needs other tokens, the shared records are sent again.
+    /// Changes the labels or the version of `cell`. If it then needs other tokens or withdrawals, the shared records are sent again.
     /// Tokens from before version 9 depend on neither.
     pub(super) fn change_cell(&mut self, cell: ClusterId, change: impl FnOnce(&mut State)) {
-        let copies = |state: &State| state.tokens_for_cell(cell).map(|it| it.secret).collect::<Vec<_>>();
+        let copies = |state: &State| {
+            (
+                Vec::from_iter(state.tokens_for_cell(cell).map(|it| it.secret)),
+                state.withdrawals_for_cell(cell).count(),
+            )
+        };
         let before = copies(self.state);
         change(self.state);
         if copies(self.state) != before {

@@ -15,7 +15,7 @@ use crate::rules::quota::VMS;
 use crate::state::replicated::State;
 use crate::state::table::Table;
 use crate::values::codes;
-use crate::values::id::{ClusterId, FlavorId};
+use crate::values::id::{ClusterId, FlavorId, Revision};
 use crate::values::limits;
 use crate::values::message::Message;
 use crate::values::reply::{Kind, Outcome, Reason};
@@ -28,6 +28,7 @@ pub(super) struct Tables {
     keypairs: Table<(String, String), Keypair>,
     access_tokens: OrdMap<String, AccessToken>,
     quotas: OrdMap<String, Resources>,
+    withdrawals: OrdMap<(String, String), Revision>,
 }
 
 impl Tables {
@@ -39,6 +40,7 @@ impl Tables {
             keypairs: state.keypairs.clone(),
             access_tokens: state.access.access_tokens.clone(),
             quotas: state.quotas.clone(),
+            withdrawals: state.cells.withdrawals.clone(),
         })
     }
 
@@ -48,6 +50,7 @@ impl Tables {
             && self.keypairs.ptr_eq(&state.keypairs)
             && self.access_tokens.ptr_eq(&state.access.access_tokens)
             && self.quotas.ptr_eq(&state.quotas)
+            && self.withdrawals == state.cells.withdrawals
     }
 }
 
@@ -78,6 +81,7 @@ impl Cx<'_> {
             keypairs: self.copy_keypairs(&before.keypairs, &c.keypairs),
             access_tokens: self.copy_access_tokens(&before.access_tokens, &c.access_tokens),
             lent: c.lent.clone(),
+            withdrawals: self.copy_withdrawals(&before.withdrawals, &c.withdrawals),
         };
         let counts = codes::records_copied(
             &common.projects.len(),

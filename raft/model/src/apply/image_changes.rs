@@ -6,7 +6,7 @@ use crate::apply::aggregate::change;
 use crate::apply::context::{Cx, check_expected, invalid, not_found, wrong_state};
 use crate::apply::image::{check_disk, check_properties};
 use crate::command::{CreateImage, DeleteImage, QueueImage, ReportImage, UpdateImage};
-use crate::records::image::{MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, QueuedImage};
+use crate::records::image::{MIN_DISK_GIB, MIN_MEMORY_MIB, PROTECTED, QueuedImage, SHARED};
 use crate::values::reply::{Kind, Outcome, Reason};
 use crate::values::version::Feature;
 use crate::values::{codes, limits};
@@ -82,7 +82,9 @@ impl Cx<'_> {
         self.check_properties(&properties)?;
         self.event(Kind::Image, c.id, &name, "changed", "");
         if let Some(image) = self.state.images.get_mut(&c.id) {
+            let before = image.clone();
             (image.name, image.properties, image.revision) = (name, properties, self.revision);
+            self.track_sharing(&before, c.properties.contains_key(SHARED));
         } else if let Some(image) = self.state.queued_images.get_mut(&c.id) {
             (image.name, image.properties, image.revision) = (name, properties, self.revision);
         }

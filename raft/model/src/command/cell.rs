@@ -1,11 +1,11 @@
 //! Commands about cells: those of a top about its cells and their VMs, and that of a cell about its top.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
 use crate::records::access::AccessToken;
-use crate::records::cell::{AsOf, CellSummary, Top};
+use crate::records::cell::{AsOf, CellSummary, Top, Withdrawal};
 use crate::records::cell_vm::{CellPort, Demands, MovePhase};
 use crate::records::flavor::Flavor;
 use crate::records::guest::Keypair;
@@ -222,6 +222,8 @@ pub struct CopyCommon {
     /// The cell's shares of quotas, by project.
     #[serde(default)]
     pub lent: BTreeMap<String, Resources>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub withdrawals: BTreeSet<Withdrawal>,
 }
 
 /// Changes how much of a project's quota VMs may use that are created in a cell. Classes that are not named keep their amounts; none

@@ -232,6 +232,23 @@ pub struct Common {
     /// Limits by project for VMs that are created here: their share of the top's quota.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub lent: BTreeMap<String, Resources>,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub withdrawals: BTreeSet<Withdrawal>,
+}
+
+/// A top has ended the sharing of an image. Copies in cells can have other ids and names, so the digest identifies them.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Withdrawal {
+    pub project: String,
+    pub sha256: String,
+    /// The top's revision. It distinguishes a repeated withdrawal from the first.
+    pub revision: Revision,
+}
+
+impl Withdrawal {
+    pub fn covers(&self, project: &str, sha256: &str) -> bool {
+        self.project == project && self.sha256 == sha256
+    }
 }
 
 /// The share of a project's quota that VMs may use which are created in one cell, and not at the top.

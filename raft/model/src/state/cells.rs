@@ -43,6 +43,9 @@ pub struct Cells {
     pub common_changed: Revision,
     #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
     pub reserved: OrdMap<VmId, ReservedQuota>,
+    /// When the sharing of an image ended, by its project and digest. The entry outlasts the image, because its copies do.
+    #[serde(default, skip_serializing_if = "OrdMap::is_empty")]
+    pub withdrawals: OrdMap<(String, String), Revision>,
 }
 
 fn is_never(revision: &Revision) -> bool {
@@ -310,6 +313,7 @@ impl Cells {
             vms: self.vms.clone(),
             loans: self.loans.clone(),
             reserved: self.reserved.clone(),
+            withdrawals: self.withdrawals.clone(),
             common_changed: self.common_changed,
             ..Self::default()
         };

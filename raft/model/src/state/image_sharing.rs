@@ -5,12 +5,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::records::cell::Cell;
+use crate::records::cell::{Cell, Withdrawal};
 use crate::records::image::{BLANK_SHA256, FROM_VM, ISO, Image, ImageKind, SHARED};
 use crate::records::project::DEFAULT;
 use crate::records::vm::{Vm, VmSpec};
 use crate::state::replicated::State;
+use crate::values::id::ClusterId;
 use crate::values::secret::Digest;
+use crate::values::version::Feature;
 
 /// Whether the file may contain the data of an existing system.
 pub fn is_private(kind: ImageKind, properties: &BTreeMap<String, String>, sha256: &str) -> bool {
@@ -47,6 +49,23 @@ impl Cell {
 }
 
 impl State {
+    /// Whether `image`, or another image of its project with the same bytes, is shared.
+    pub fn shares_file_of(&self, image: &Image) -> bool {
+        self.images
+            .values()
+            .any(|it| it.project == image.project && it.sha256 == image.sha256 && it.is_shared())
+    }
+
+    /// A cell gets the withdrawals when its upgrade is complete.
+    pub fn withdrawals_for_cell(&self, cell: ClusterId) -> impl Iterator<Item = Withdrawal> {
+        let all = self.cell_supports(cell, Feature::SharedImages).then_some(&self.cells.withdrawals);
+        all.into_iter().flatten().map(|((project, sha256), &revision)| Withdrawal {
+            project: project.clone(),
+            sha256: sha256.clone(),
+            revision,
+        })
+    }
+
     /// Whether `project` can use the image at all. A VM keeps an image that is no longer shared, for its rebuilds and restores.
     pub fn can_use_image(&self, project: &str, image: &Image) -> bool {
         image.is_offered_to(project) || self.has_vm_from(project, image)

@@ -20,7 +20,7 @@ impl State {
         self.supports(Feature::RemovedCells) && self.cell_supports(cell, Feature::RemovedCells)
     }
 
-    fn cell_supports(&self, cell: ClusterId, feature: Feature) -> bool {
+    pub fn cell_supports(&self, cell: ClusterId, feature: Feature) -> bool {
         let version = self.cells.cells.get(&cell).and_then(|cell| cell.summary.as_ref()?.version);
         version.is_some_and(|version| version >= feature.version())
     }

@@ -19,3 +19,4 @@ mod token_expiry;
 mod top_link;
 mod volumes;
 mod wanted;
+mod withdrawals;

@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use crate::members::{tell, three};
 
-fn cell() -> State {
+pub fn cell() -> State {
     let top = Top {
         id: ClusterId(Uuid::from_u128(77)),
         name: "hq".into(),

@@ -188,6 +188,7 @@ fn copied() -> CopyCommon {
             is_service: false,
         }],
         lent: BTreeMap::from([("shop".into(), [(ResourceClass::Vcpu, 4)].into_iter().collect())]),
+        withdrawals: Default::default(),
     }
 }
 
@@ -351,4 +352,18 @@ fn snapshots_of_a_top_and_of_a_cell_are_read_and_written_as_ever() {
 fn name_per_cell_is_read_and_written_unchanged() {
     let vms = vec![NewCellVm { is_name_per_cell: true, ..requested(95, "till") }];
     super::screens::check("name-per-cell", Command::CreateCellVms(CreateCellVms { vms }));
+}
+
+#[test]
+fn entry_with_a_withdrawal_needs_version_11_and_stays_unchanged() {
+    let withdrawal = holm_model::cell::Withdrawal {
+        project: "shop".into(),
+        sha256: "a".repeat(64),
+        revision: Revision(3),
+    };
+    let command = Command::CopyCommon(CopyCommon { withdrawals: [withdrawal].into(), ..copied() });
+    assert_eq!(command.needs_version(), 11);
+    let entry = entry(command);
+    let committed = committed("entry-CopyCommon-withdrawal.mp", &entry.encode());
+    assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }

@@ -75,6 +75,7 @@ pub fn command() -> impl Strategy<Value = Command> {
                 flavors: vec![flavor],
                 keypairs: Vec::new(),
                 access_tokens: Vec::new(),
+                withdrawals: Default::default(),
             })
         }),
         1 => (0..2u8, any::<bool>()).prop_map(move |(n, gone)| Command::RemoveCell(RemoveCell {

@@ -158,6 +158,6 @@ features! {
     GroupsSeparator = 11, // Single sign-on has a separator for a groups claim that is a text.
     SessionKeyRotation = 11, // A new authority also replaces the key of OpenStack's sessions.
     CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
-    SharedImages = 11, // An image of any project can be shared, and a copy of it is not.
+    SharedImages = 11, // An image of any project can be shared, and a copy of it is not. Cells learn when that ends.
     SafeNetworks = 11, // A `nat` network is isolated, and is encrypted whenever the cluster is closed. Nodes report all their addresses.
 }

@@ -173,6 +173,7 @@ impl Needs {
                         .any(|it| it.needs_people() || it.person.is_some() || it.creator.is_some()),
                 );
                 self.add(Feature::TokenOwners, c.access_tokens.iter().any(|it| it.is_service));
+                self.add(Feature::SharedImages, !c.withdrawals.is_empty());
             }
             Command::CreateCellVms(c) => {
                 for vm in &c.vms {
