@@ -103,6 +103,21 @@ fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
 }
 
 #[test]
+fn restored_image_stays_private() {
+    let Some(site) = Cluster::down() else { return };
+    site.good("dev up --nodes 1 --hypervisor simulated");
+    std::fs::write(site.path("server"), noise(1 << 16)).unwrap();
+    site.good("image import @/server --property holm:from_vm=false --property holm:shared=false");
+    site.good("vm create till --image server --memory 64M --disk 1G");
+    std::fs::create_dir(site.path("saved")).unwrap();
+    site.good("vm backup till --to @/saved");
+    site.good("vm delete till --purge");
+    site.good("image delete server");
+    site.good("vm restore @/saved/till");
+    assert_eq!(site.json("image show server")["shared"], false);
+}
+
+#[test]
 fn operator_cannot_share_an_image_through_another_property() {
     let Some(mut site) = Cluster::down() else { return };
     site.good("dev up --nodes 1 --hypervisor simulated");

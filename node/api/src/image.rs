@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use holm_model::image::INITRAMFS;
 pub use holm_model::image::ImageKind;
-pub use holm_model::image::SHARED;
+pub use holm_model::image::{SHARED, is_sharing};
 pub use holm_model::names::proposal as nearest_name;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

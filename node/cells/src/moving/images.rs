@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use axum::body::Body;
 use futures::TryStreamExt;
 use holm_api::{BackupImage, Code, CreateImageQuery, Image, List, Upload, header as holm, list};
-use holm_model::image::{FROM_VM, SHARED};
+use holm_model::image::{FROM_VM, SHARED, is_sharing};
 use holm_model::secret::Digest;
 use holm_model::{State, codes, limits};
 use hyper::header::RANGE;
@@ -134,7 +134,7 @@ impl CellClient {
             allow_damaged: false,
         };
         let mut path = format!("/v1/images?{}", query(&import));
-        for (key, value) in image.properties.iter().filter(|(key, _)| *key != SHARED) {
+        for (key, value) in image.properties.iter().filter(|(key, value)| !is_sharing(key, value)) {
             path += &format!("&{}", query([("property", format!("{key}={value}"))]));
         }
         let headers = [

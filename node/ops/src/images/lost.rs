@@ -2,7 +2,7 @@
 
 use holm_api::{BackupImage, Code};
 use holm_model::command::{CreateImage, ReportImage};
-use holm_model::image::{Image, ImageDisk, ImageKind, SHARED};
+use holm_model::image::{Image, ImageDisk, ImageKind, is_sharing};
 use holm_model::{Command, ImageId};
 use holm_node_base::app::App;
 
@@ -11,7 +11,7 @@ use crate::{Basis, Failure, Intent, Result, perform};
 /// Records an image of a backup without its file.
 pub async fn record(app: &App, intent: &Intent, id: ImageId, saved: BackupImage) -> Result<()> {
     let BackupImage { name, kind, sha256, size_bytes, mut properties } = saved;
-    properties.remove(SHARED);
+    properties.retain(|key, value| !is_sharing(key, value));
     let (holder, disk) = (app.raft.node_id(), (kind != ImageKind::Kernel).then(ImageDisk::unknown));
     // A new record must name a holder. If the second command is lost, the agent sends it.
     for command in [

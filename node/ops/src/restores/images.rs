@@ -7,7 +7,7 @@ use holm_api::restore::import_command;
 use holm_api::restores::MissingImage;
 use holm_api::{BackupImage, Code, CreateImageQuery, VmBackup};
 use holm_model::backup::{Backup, Drill};
-use holm_model::image::{Image, ImageKind, SHARED};
+use holm_model::image::{Image, ImageKind, SHARED, is_sharing};
 use holm_model::image_sharing::is_private;
 use holm_model::project::DEFAULT;
 use holm_model::reply::Outcome;
@@ -62,7 +62,9 @@ pub fn missing(state: &State, project: &str, record: &VmBackup, saved: &BackupIm
         }
         _ => saved.name.clone(),
     };
-    let becomes_shared = project == DEFAULT && !is_private(saved.kind, &saved.properties, &saved.sha256);
+    let is_withdrawn = saved.properties.get(SHARED).is_some_and(|value| !is_sharing(SHARED, value));
+    let becomes_shared =
+        project == DEFAULT && !is_withdrawn && !is_private(saved.kind, &saved.properties, &saved.sha256);
     let warning = (becomes_shared && record.project != DEFAULT && found.is_none()).then(|| {
         format!(
             "image {name} comes from a backup of project {}, and is shared in project {DEFAULT}. To keep it private, run \
@@ -163,7 +165,7 @@ async fn import_saved(
     saved: BackupImage,
 ) -> Result<Imported> {
     let BackupImage { name, kind, sha256, mut properties, .. } = saved;
-    properties.remove(SHARED);
+    properties.retain(|key, value| !is_sharing(key, value));
     let connection = Connection::of(app, &app.raft.state().state, backup.repository, false)?;
     let _cancel = connection.cancel_on_drop();
     let (id, path) = (Id(backup.id.0), layout::image(&sha256));

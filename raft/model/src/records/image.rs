@@ -21,6 +21,11 @@ pub const FROM_VM: &str = "holm:from_vm";
 /// The property that is `true` if all projects can use the image, and `false` if only its own can.
 pub const SHARED: &str = "holm:shared";
 
+/// Whether the property shares an image. A restored or moved image loses such a property, but keeps one that makes it private.
+pub fn is_sharing(key: &str, value: &str) -> bool {
+    key == SHARED && value != "false"
+}
+
 /// The property that is `true` if the VMs of the image get the boot helper.
 pub const BOOT_HELPER: &str = "holm:boot_helper";
 /// The property of a CD or DVD image. It is [`ISO_UEFI`] if a VM can boot it.

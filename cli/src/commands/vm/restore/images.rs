@@ -45,7 +45,7 @@ pub async fn send(
                 .properties
                 .clone()
                 .into_iter()
-                .filter(|(key, _)| key != holm_api::image::SHARED)
+                .filter(|(key, value)| !holm_api::image::is_sharing(key, value))
                 .collect(),
             ..Import::default()
         };
