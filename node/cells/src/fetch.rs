@@ -34,7 +34,7 @@ const REFUSALS_MAX: u32 = 6;
 /// # Errors
 /// When another image has the name, or the transfer has failed.
 pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
-    let state = &app.raft.state().state;
+    let (state, wanted) = (&app.raft.state().state, &current(app, wanted));
     match state.find_usable_image(&wanted.project, &wanted.name) {
         Some(image) if image.sha256 == wanted.sha256 && is_lost(image) => return transfer(app, wanted),
         Some(image) if image.sha256 == wanted.sha256 => {
@@ -61,7 +61,7 @@ pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageSta
 /// # Errors
 /// Why the last transfer failed. The next call begins another.
 pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, String> {
-    let state = &app.raft.state().state;
+    let (state, wanted) = (&app.raft.state().state, &current(app, wanted));
     // Two imports of one file can differ in this property, for example if an earlier release made one.
     let is_compared = |(key, _): &(&String, &String)| *key != FROM_VM && *key != SHARED;
     let is_it = |image: &&Image| {
@@ -89,6 +89,17 @@ pub async fn ensure(app: &Shared, wanted: &WantedImage) -> Result<ImageState, St
         return keep(app, wanted, image.id).await.map(|()| ImageState::Held(image.id));
     }
     transfer(app, wanted)
+}
+
+/// The top can end the sharing during a transfer, a move or a rollout, whose requests still have the earlier properties.
+fn current(app: &Shared, wanted: &WantedImage) -> WantedImage {
+    let mut wanted = wanted.clone();
+    if let Some(top) = &app.raft.state().state.top
+        && top.common.withdrawals.iter().any(|it| it.covers(&wanted.project, &wanted.sha256))
+    {
+        wanted.properties.insert(SHARED.to_owned(), false.to_string());
+    }
+    wanted
 }
 
 /// Whether the record is complete but no node has the file, as after the restore of a cell.
@@ -264,13 +275,6 @@ async fn record_arrival(app: &Shared, wanted: &WantedImage) -> Result<(), String
 }
 
 async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) -> Result<(), String> {
-    let mut properties = wanted.properties.clone();
-    // The top can end the sharing during the transfer.
-    if let Some(top) = &app.raft.state().state.top
-        && top.common.withdrawals.iter().any(|it| it.covers(&wanted.project, &wanted.sha256))
-    {
-        properties.insert(SHARED.to_owned(), false.to_string());
-    }
     let command = Command::CreateImage(CreateImage {
         id: wanted.id,
         name: wanted.name.clone(),
@@ -278,7 +282,7 @@ async fn record(app: &Shared, wanted: &WantedImage, holder: holm_model::NodeId) 
         size_bytes: wanted.size_bytes,
         sha256: wanted.sha256.clone(),
         holder,
-        properties,
+        properties: current(app, wanted).properties,
         disk: wanted.disk.clone(),
     });
     propose(app, wanted, command).await?;

@@ -142,10 +142,12 @@ pub fn apply(state: &mut State, entry: &Entry) -> Applied {
     let rules = entry.rules;
     let common = Tables::of(state);
     let vms_before = workflow::watched_vms(state);
+    let images_before = withdrawals::watched_images(state);
     let mut cx = Cx { state, at, actor, seen, revision, rules, events: Vec::new() };
     let result = cx.dispatch(&proposal.command);
     if let Ok(outcome) = &result {
         cx.follow_workflows(&proposal.command, outcome, vms_before.as_ref());
+        cx.track_sharing(images_before.as_ref());
     }
     let events: Vec<_> = cx.events.into_iter().map(Shared::new).collect();
     if common.is_some_and(|before| !before.are_those_of(state)) {

@@ -13,6 +13,7 @@ use holm_model::version::Feature;
 use holm_node_base::app::App;
 
 use crate::cells::confirmation::confirms;
+use crate::sites::succession::listed;
 use crate::versions::require_feature;
 use crate::{Caller, Failure, Result};
 
@@ -70,40 +71,32 @@ pub fn check_request(caller: &Caller, value: Option<&String>) -> Result<()> {
 pub fn check_version(state: &State, image: &Image, changes: &BTreeMap<String, Option<String>>) -> Result<()> {
     let is_ending =
         (image.is_shared() || changes.contains_key(SHARED)) && !changed(image, changes).is_shared();
-    if is_ending && state.cells.cells.values().any(|cell| cell.holds(image)) {
-        return require_feature(
-            state,
-            Feature::SharedImages,
-            "ending the sharing of an image that cells have",
-        );
+    if is_ending && !state.cells.cells.is_empty() {
+        return require_feature(state, Feature::SharedImages, "ending the sharing of an image on a top");
     }
     Ok(())
 }
 
-/// After a change of the image: fails if it is private in `state`, and a cell with a copy has not confirmed that.
+/// After a change of the image: fails if its sharing has ended, and a cell has not confirmed that. A cell's last report can lack a
+/// new copy, so every cell counts.
 pub async fn check_cells(app: &App, state: &State, image: &Image) -> Result<()> {
-    let Image { name, project, sha256, .. } = image;
-    let is_withdrawn = state.cells.withdrawals.contains_key(&(project.clone(), sha256.clone()));
-    if !is_withdrawn || state.shares_file_of(image) {
+    if !state.cells.withdrawals.contains_key(&(image.project.clone(), image.sha256.clone())) {
         return Ok(());
     }
     let is_left = async |cell: &Cell| {
-        let is_upgraded = state.cell_supports(cell.id, Feature::SharedImages);
-        // A cell's last report can lack a new copy.
-        let is_left = match is_upgraded && cell.up {
-            true => !confirms(app, state, cell, CELL_TIMEOUT).await,
-            false => cell.holds(image),
-        };
-        is_left.then(|| cell.name.clone())
+        let has_followed = state.cell_supports(cell.id, Feature::SharedImages)
+            && confirms(app, state, cell, CELL_TIMEOUT).await;
+        (!has_followed).then(|| cell.name.clone())
     };
     let left = Vec::from_iter(join_all(state.cells.cells.values().map(is_left)).await.into_iter().flatten());
     if left.is_empty() {
         return Ok(());
     }
     let detail = format!(
-        "image `{name}` is private on the top, but may still be shared in these cells: {}",
-        left.join(", ")
+        "image `{}` is private on the top, but may still be shared in these cells: {}",
+        image.name,
+        listed(&left)
     );
     Err(Failure::new(Code::CellUnreachable, detail)
-        .hint("each cell ends the sharing by itself when it is up and has finished its upgrade. See `holm cell list`"))
+        .hint("check them with `holm cell list`. Each ends the sharing by itself when it reaches the top and has finished its upgrade"))
 }

@@ -82,9 +82,10 @@ impl Cx<'_> {
         self.check_properties(&properties)?;
         self.event(Kind::Image, c.id, &name, "changed", "");
         if let Some(image) = self.state.images.get_mut(&c.id) {
-            let before = image.clone();
             (image.name, image.properties, image.revision) = (name, properties, self.revision);
-            self.track_sharing(&before, c.properties.contains_key(SHARED));
+            if c.properties.contains_key(SHARED) {
+                self.repeat_withdrawal(c.id);
+            }
         } else if let Some(image) = self.state.queued_images.get_mut(&c.id) {
             (image.name, image.properties, image.revision) = (name, properties, self.revision);
         }

@@ -49,13 +49,6 @@ impl Cell {
 }
 
 impl State {
-    /// Whether `image`, or another image of its project with the same bytes, is shared.
-    pub fn shares_file_of(&self, image: &Image) -> bool {
-        self.images
-            .values()
-            .any(|it| it.project == image.project && it.sha256 == image.sha256 && it.is_shared())
-    }
-
     /// A cell gets the withdrawals when its upgrade is complete.
     pub fn withdrawals_for_cell(&self, cell: ClusterId) -> impl Iterator<Item = Withdrawal> {
         let all = self.cell_supports(cell, Feature::SharedImages).then_some(&self.cells.withdrawals);

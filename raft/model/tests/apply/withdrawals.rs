@@ -74,6 +74,37 @@ fn file_is_withdrawn_only_while_none_of_its_images_is_shared() {
 }
 
 #[test]
+fn deletion_of_the_shared_twin_withdraws_the_file_and_a_new_import_shares_it() {
+    let mut state = top();
+    import(&mut state, 1);
+    import(&mut state, 2);
+    share(&mut state, 1, false);
+    tell(&mut state, Command::DeleteImage(DeleteImage { id: id(2), expected: None })).unwrap();
+    assert_eq!(state.cells.withdrawals.len(), 1);
+    import(&mut state, 3);
+    assert_eq!(state.cells.withdrawals.len(), 0);
+}
+
+#[test]
+fn only_cell_learns_of_a_withdrawal_when_it_joins_again() {
+    let mut state = top();
+    import(&mut state, 1);
+    share(&mut state, 1, false);
+    for cell in (1..=3).map(cell) {
+        tell(&mut state, Command::RemoveCell(RemoveCell { cell, confirm_cell_gone: true, expected: None }))
+            .unwrap();
+    }
+    assert_eq!(snapshot::decode(&snapshot::encode(&state)).unwrap(), state);
+    let (token, secret) = (JoinTokenId(Uuid::from_u128(10)), secret::Digest([8; 32]));
+    let create =
+        CreateJoinToken { id: token, secret, ttl_ms: 1 << 20, uses: 1, replaces: None, for_cells: true };
+    tell(&mut state, Command::CreateJoinToken(create)).unwrap();
+    tell(&mut state, Command::AddCell(AddCell { token, cell: cell(1), name: "shop1".into(), secret }))
+        .unwrap();
+    assert_eq!(state.cells.withdrawals.len(), 1);
+}
+
+#[test]
 fn cell_applies_each_withdrawal_once() {
     let mut state = top_link::cell();
     import(&mut state, 1);

@@ -367,3 +367,17 @@ fn entry_with_a_withdrawal_needs_version_11_and_stays_unchanged() {
     let committed = committed("entry-CopyCommon-withdrawal.mp", &entry.encode());
     assert_eq!((Entry::decode(&committed).unwrap(), entry.encode()), (entry, committed));
 }
+
+#[test]
+fn snapshots_with_withdrawals_stay_unchanged() {
+    let (project, sha256, revision) = ("shop".to_owned(), "a".repeat(64), Revision(3));
+    let mut state = snapshot::decode(&committed("snapshot-top.mp", &[])).unwrap();
+    state.cells.withdrawals.insert((project.clone(), sha256.clone()), revision);
+    check("snapshot-top-withdrawal.mp", &state);
+
+    let mut state = snapshot::decode(&committed("snapshot-cell.mp", &[])).unwrap();
+    let top = state.top.as_mut().unwrap();
+    let withdrawals = [holm_model::cell::Withdrawal { project, sha256, revision }].into();
+    top.common = holm_model::cell::Common { withdrawals, ..(*top.common).clone() }.into();
+    check("snapshot-cell-withdrawal.mp", &state);
+}
