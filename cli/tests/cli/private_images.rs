@@ -103,6 +103,26 @@ fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
 }
 
 #[test]
+fn rollout_does_not_share_an_image_that_the_top_has_withdrawn() {
+    let Some((top, cell)) = Cluster::down().zip(Cluster::down()) else { return };
+    for site in [&top, &cell] {
+        site.good("dev up --nodes 1 --hypervisor simulated");
+    }
+    let join = format!("cell join {} --name berlin", top.good("cell token create").trim());
+    cell.good(&join);
+    std::fs::write(top.path("server"), noise(1 << 16)).unwrap();
+    let file = "version: 1\nname: shop\nimages:\n  - {name: server, source: server, properties: {'holm:shared': 'true'}}\n";
+    std::fs::write(top.path("site.yaml"), file).unwrap();
+    top.good("image import @/server --property holm:shared=true");
+    top.good("image set server --property holm:shared=false");
+    top.good("rollout start --file @/site.yaml --waves 100% --soak 0s");
+    top.bad("rollout wait 1", &["rollout 1 is failed"]);
+    let shown = String::from_utf8(top.run("rollout status 1 -o json").stdout).unwrap();
+    assert!(shown.contains("the top has ended its sharing"), "{shown}");
+    assert_eq!(cell.json("image show server")["shared"], false);
+}
+
+#[test]
 fn restored_image_stays_private() {
     let Some(site) = Cluster::down() else { return };
     site.good("dev up --nodes 1 --hypervisor simulated");

@@ -77,6 +77,27 @@ pub fn check_version(state: &State, image: &Image, changes: &BTreeMap<String, Op
     Ok(())
 }
 
+/// In a cell: refuses a site file's `changes` that would share an image which the top has withdrawn. A rollout can be older than that.
+pub fn check_not_withdrawn(
+    state: &State,
+    image: &Image,
+    changes: &BTreeMap<String, Option<String>>,
+) -> Result<()> {
+    let Image { name, project, sha256, .. } = image;
+    let is_withdrawn = state
+        .top
+        .as_ref()
+        .is_some_and(|top| top.common.withdrawals.iter().any(|it| it.covers(project, sha256)));
+    if !is_withdrawn || image.is_shared() || !changed(image, changes).is_shared() {
+        return Ok(());
+    }
+    Err(Failure::new(
+        Code::WrongState,
+        format!("the file shares image `{name}`, but the top has ended its sharing"),
+    )
+    .hint(format!("set `{SHARED}` to false in the file, or share the image again on the top")))
+}
+
 /// After a change of the image: fails if its sharing has ended, and a cell has not confirmed that. A cell's last report can lack a
 /// new copy, so every cell counts.
 pub async fn check_cells(app: &App, state: &State, image: &Image) -> Result<()> {

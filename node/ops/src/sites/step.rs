@@ -13,6 +13,7 @@ use holm_site_file::{Step, VmStep, Work};
 use super::{config, link, live};
 use crate::backups::schedules;
 use crate::images::changes::{self, Stage};
+use crate::images::sharing;
 use crate::vms::{attachments, create, interfaces, reimage, resize, settings};
 use crate::{Failure, Intent, Result, images, networks, security_groups, snapshots, vms, volumes};
 
@@ -29,12 +30,18 @@ pub async fn make(app: &Shared, intent: &Intent, state: &State, step: &Step) -> 
             return Err(failure.hint("give it a URL or a name from the catalogue as its `source`, or import it with `holm image import`"));
         }
         Work::SetLink(body) => drop(link::replace(app, intent, body).await?),
-        Work::PatchImage(body) => match changes::update(app, intent, name, body, Some(Stage::Complete)).await
-        {
-            // The change is made, and a cell that is away must not hold up the rest of the file.
-            Err(failure) if failure.code == Code::CellUnreachable => return Ok(vec![failure.with_hint()]),
-            updated => drop(updated?),
-        },
+        Work::PatchImage(body) => {
+            if let Some(image) = state.find_image(intent.project.name(), name) {
+                sharing::check_not_withdrawn(state, image, &body.properties)?;
+            }
+            match changes::update(app, intent, name, body, Some(Stage::Complete)).await {
+                // The change is made, and a cell that is away must not hold up the rest of the file.
+                Err(failure) if failure.code == Code::CellUnreachable => {
+                    return Ok(vec![failure.with_hint()]);
+                }
+                updated => drop(updated?),
+            }
+        }
         Work::CreateGroup(body) => drop(security_groups::create(app, intent, body).await?),
         Work::SetRules(body) => set_rules(app, intent, state, body).await?,
         Work::ClearRules => {
