@@ -116,8 +116,11 @@ pub fn succeeded(what: &str, output: Output) -> String {
     text
 }
 
+/// Random bytes that an import takes for a raw disk.
 pub fn noise(length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
     File::open("/dev/urandom").unwrap().read_exact(&mut bytes).unwrap();
+    // The signatures of a script and of a partition table have only two bytes, so they would occur by chance.
+    bytes.iter_mut().step_by(510).take(2).for_each(|byte| *byte = 1);
     bytes
 }
