@@ -102,9 +102,11 @@ fn sharing_ends_in_cells_whose_vms_can_still_be_saved() {
     }
 }
 
-#[test]
-fn rollout_does_not_share_an_image_that_the_top_has_withdrawn() {
-    let Some((top, cell)) = Cluster::down().zip(Cluster::down()) else { return };
+const ROLL_OUT: &str = "rollout start --file @/site.yaml --waves 100% --soak 0s --yes";
+
+/// A top, whose site file shares the image `server`, and its cell.
+fn fleet_with_file() -> Option<(Cluster, Cluster)> {
+    let (top, cell) = Cluster::down().zip(Cluster::down())?;
     for site in [&top, &cell] {
         site.good("dev up --nodes 1 --hypervisor simulated");
     }
@@ -113,9 +115,28 @@ fn rollout_does_not_share_an_image_that_the_top_has_withdrawn() {
     std::fs::write(top.path("server"), noise(1 << 16)).unwrap();
     let file = "version: 1\nname: shop\nimages:\n  - {name: server, source: server, properties: {'holm:shared': 'true'}}\n";
     std::fs::write(top.path("site.yaml"), file).unwrap();
+    Some((top, cell))
+}
+
+#[test]
+fn rollout_keeps_a_copy_private_that_its_cell_has_made_private() {
+    let Some((top, cell)) = fleet_with_file() else { return };
+    top.good(ROLL_OUT);
+    top.good("rollout wait 1");
+    cell.good("image set server --property holm:shared=false");
+    for (number, option, is_shared) in [(2, "", false), (3, " --revert-edits", true)] {
+        top.good(&format!("{ROLL_OUT}{option}"));
+        top.good(&format!("rollout wait {number}"));
+        assert_eq!(cell.json("image show server")["shared"], is_shared);
+    }
+}
+
+#[test]
+fn rollout_does_not_share_an_image_that_the_top_has_withdrawn() {
+    let Some((top, cell)) = fleet_with_file() else { return };
     top.good("image import @/server --property holm:shared=true");
     top.good("image set server --property holm:shared=false");
-    top.good("rollout start --file @/site.yaml --waves 100% --soak 0s");
+    top.good(ROLL_OUT);
     top.bad("rollout wait 1", &["rollout 1 is failed"]);
     let shown = String::from_utf8(top.run("rollout status 1 -o json").stdout).unwrap();
     assert!(shown.contains("the top has ended its sharing"), "{shown}");

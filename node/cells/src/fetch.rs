@@ -39,7 +39,9 @@ pub async fn ensure_named(app: &Shared, wanted: &WantedImage) -> Result<ImageSta
         Some(image) if image.sha256 == wanted.sha256 && is_lost(image) => return transfer(app, wanted),
         Some(image) if image.sha256 == wanted.sha256 => {
             let shared = wanted.properties.get(SHARED);
-            if image.project == wanted.project && image.properties.get(SHARED) != shared {
+            // A rollout keeps local edits, and its plan says so.
+            let is_kept_private = image.properties.get(SHARED).is_some_and(|value| value == "false");
+            if image.project == wanted.project && image.properties.get(SHARED) != shared && !is_kept_private {
                 let properties = [(SHARED.to_owned(), shared.cloned())].into();
                 let update = UpdateImage { id: image.id, name: None, properties, expected: None };
                 propose(app, wanted, Command::UpdateImage(update)).await?;

@@ -95,7 +95,7 @@ pub fn check_not_withdrawn(
         Code::WrongState,
         format!("the file shares image `{name}`, but the top has ended its sharing"),
     )
-    .hint(format!("set `{SHARED}` to false in the file, or share the image again on the top")))
+    .hint(format!("set `{SHARED}` to false in the file and apply it or start a new rollout, or share the image again on the top")))
 }
 
 /// After a change of the image: fails if its sharing has ended, and a cell has not confirmed that. A cell's last report can lack a
