@@ -1,6 +1,8 @@
 # Classifies the disks of this machine. No function here writes to a disk.
 
 minimum_gb=16
+# An eMMC keeps up to 5 % of its nominal size for itself.
+minimum_bytes=$((minimum_gb * 10 ** 9 * 95 / 100))
 
 # property DEVICE COLUMN
 property() {
@@ -32,7 +34,21 @@ is_internal() {
 }
 
 is_suitable() {
-    is_internal "$1" && (($(property "$1" SIZE) >= minimum_gb * 10 ** 9))
+    is_internal "$1" && (($(property "$1" SIZE) >= minimum_bytes))
+}
+
+# explain_missing_disks [PCI_DEVICES]: prints the likely cause if no internal disk is visible.
+explain_missing_disks() {
+    local disk
+    for disk in $(disks); do
+        ! is_internal "$disk" || return 0
+    done
+    if grep -qs '^0x0104' "${1:-/sys/bus/pci/devices}"/*/class; then
+        echo "No internal disk is visible, and the disk controller is in RAID mode."
+    else
+        echo "No internal disk is visible. Check its cables. The RAID mode of the firmware can also hide it."
+    fi
+    echo 'In the firmware, change "RAID", "Intel RST" or "VMD" to "AHCI", or turn it off. Then boot the stick again.'
 }
 
 # is_zero DISK [DD_OPTION…]: dd skips blocks of zeros, and fails at the first other block, because /dev/full accepts no data.
