@@ -94,7 +94,11 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Err(error) => {
             // Standard error may be closed.
             let _ = writeln!(std::io::stderr(), "holmd: {error:#}");
-            ExitCode::FAILURE
+            if watchdog::refusal::is_refusal(&error) {
+                ExitCode::from(watchdog::refusal::EXIT_REFUSED)
+            } else {
+                ExitCode::FAILURE
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! `holmd watchdog`: feeds the hardware watchdog.
 
 pub(super) mod enable;
+pub(super) mod refusal;
 
 use anyhow::Result;
 use holm_node_base::config::Config;

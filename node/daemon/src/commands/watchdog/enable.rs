@@ -4,6 +4,7 @@
 //! can have a slower device.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -17,6 +18,7 @@ use hyper::http::request::Builder;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 
+use super::refusal::{EXIT_REFUSED, Refused};
 use crate::commands::output::print;
 use crate::commands::units::systemctl;
 
@@ -49,12 +51,24 @@ fn await_record(run_dir: &Path) -> Result<Record> {
         if let Some(record) = Record::read(run_dir).context("cannot read the watchdog's record")? {
             return Ok(record);
         }
+        if has_refused_device() {
+            systemctl(&["disable", "holm-watchdog"])?;
+            systemctl(&["reset-failed", "holm-watchdog"])?;
+            bail!(Refused);
+        }
         std::thread::sleep(Duration::from_millis(100));
     }
     bail!(
         "the unit holm-watchdog is enabled, but did not start. Run `systemctl status holm-watchdog` to find the reason. If \
          /dev/watchdog is missing, load its driver (iTCO_wdt for Intel, sp5100_tco for AMD) and run this command again"
     )
+}
+
+fn has_refused_device() -> bool {
+    let shown = Command::new("systemctl")
+        .args(["show", "--value", "--property=ExecMainStatus", "holm-watchdog"])
+        .output();
+    shown.is_ok_and(|it| it.stdout == format!("{EXIT_REFUSED}\n").as_bytes())
 }
 
 fn raise_margin(socket: &Path, margin_s: u64) -> Result<()> {
