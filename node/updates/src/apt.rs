@@ -1,5 +1,6 @@
 //! The host's packages, through apt and dpkg.
 
+mod addition;
 mod cache;
 mod install;
 mod plan;
@@ -7,6 +8,7 @@ mod simulation;
 mod space;
 mod state;
 
+pub use self::addition::add_once;
 pub use self::cache::discard;
 pub use self::install::{install, renew_initramfs};
 pub use self::plan::{Plan, Request, Versions, prepare};

@@ -9,7 +9,7 @@ use crate::host::Host;
 use crate::kernel;
 
 /// An edited configuration file stays as it is.
-const KEEP_FILES: [&str; 2] = ["--force-confdef", "--force-confold"];
+pub(super) const KEEP_FILES: [&str; 2] = ["--force-confdef", "--force-confold"];
 /// How long another installation may take. It can be that of a daemon that has ended.
 const BUSY_LIMIT: Duration = Duration::from_secs(3_600);
 
