@@ -142,6 +142,7 @@ fn driver(root: &Path) -> CloudHypervisor {
         run_dir: root.join("run"),
         shim: ShimCommand { exe, args: args.collect() },
         vmm_binary: None,
+        proof_file: None,
         firmware: None,
         screen_rom: None,
         vmm_users: None,

@@ -8,6 +8,7 @@ pub mod boot_test;
 mod departure;
 mod failed_devices;
 pub mod firmware;
+mod folders;
 mod freeze;
 mod head_start;
 mod host_devices;
@@ -23,13 +24,14 @@ mod pause_recovery;
 mod receive;
 mod reconfigure;
 mod relay_socket;
-mod reminder;
 mod screen;
 pub mod screen_rom;
+mod selection;
 mod send;
 pub mod settings;
 mod start;
 mod stop;
+mod v53;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -46,6 +48,8 @@ use parking_lot::Mutex;
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
 
+pub use self::folders::Folders;
+pub use self::selection::Selector;
 pub use self::settings::{Settings, ShimCommand};
 use crate::confinement::{self, shared_devices, sockets};
 use crate::durable;
@@ -54,20 +58,19 @@ use crate::guest_agent::GuestInterface;
 use crate::host;
 use crate::hypervisor::{
     Error, Hypervisor, Lease, NewRootDisk, Observation, Outgoing, Pause, Reconfigured, ScreenStatus,
-    SendOptions, StartSpec, WantedHardware,
+    Selection, SendOptions, StartSpec, WantedHardware,
 };
 use crate::link::Link;
+pub use crate::program::{
+    BINARY as PROGRAM_FILE, Binary, file_sha256, find as find_program, identity as file_identity,
+};
 use crate::seal;
 use crate::shim::{CONSOLE_SOCKET, cgroup};
 use crate::storage::Storage;
 use crate::usb::{UsbStatus, WantedDevice};
-use crate::vm_dir::VmDir;
-use crate::vm_files;
-pub use crate::vmm_process::program::{
-    Finder as ProgramFinder, RELEASE_DIR, file_sha256, find as find_program,
-    outside_releases as program_outside_releases,
-};
-use crate::vmm_process::{config, program};
+use crate::vm_dir::{ShimRecord, VmDir};
+use crate::vm_files::{self, io_error};
+use crate::vmm_process::config;
 use crate::volume;
 
 /// Longest path of a Unix socket, in bytes.
@@ -80,7 +83,7 @@ const SOCKET_PATH_TAIL: usize = "/00000000-0000-0000-0000-000000000000/console.s
 pub struct CloudHypervisor {
     settings: Arc<Settings>,
     boot_id: BootId,
-    finder: Arc<program::Finder>,
+    selector: Arc<Selector>,
     watches: Arc<watch::Watches>,
     pause_recovery: pause_recovery::PauseRecovery,
     departures: Arc<departure::Departures>,
@@ -104,8 +107,8 @@ pub enum NewError {
 }
 
 /// Whether real VMs can run here: the version of Cloud Hypervisor, or what is missing and what to do.
-pub async fn detect(vmm_binary: Option<&Path>) -> Result<program::Binary, String> {
-    check_kvm(program::find(vmm_binary).await?)
+pub async fn detect(vmm_binary: Option<&Path>) -> Result<Binary, String> {
+    check_kvm(Selector::new(vmm_binary, Folders::of_process()).current().await?.program)
 }
 
 /// Whether a VM in `vm_dir` may have run as a real guest. A directory that cannot be read may contain one.
@@ -117,7 +120,8 @@ pub fn may_have_run_guests(vm_dir: &Path) -> bool {
     }
 }
 
-fn check_kvm(binary: program::Binary) -> Result<program::Binary, String> {
+/// Returns the program if this host has the KVM that it needs.
+pub fn check_kvm(binary: Binary) -> Result<Binary, String> {
     if binary.needs_kvm() {
         host::kvm()?;
     }
@@ -138,9 +142,9 @@ impl CloudHypervisor {
         Storage::new(&settings.vm_dir).recover();
         let (sender, receiver) = mpsc::unbounded_channel();
         Ok(Self {
+            selector: Arc::new(Selector::new(settings.vmm_binary.as_deref(), Folders::of_process())),
             settings: Arc::new(settings),
             boot_id: host::boot_id().map_err(NewError::BootId)?,
-            finder: Arc::default(),
             departures: Arc::default(),
             head_starts: Arc::default(),
             pause_recovery: pause_recovery::PauseRecovery::new(sender.clone()),
@@ -154,9 +158,17 @@ impl CloudHypervisor {
         Storage::new(&self.settings.vm_dir)
     }
 
-    /// As [`detect`], but remembers the binary that was found.
-    async fn detect(&self) -> Result<program::Binary, String> {
-        check_kvm(self.finder.find(self.settings.vmm_binary.as_deref()).await?)
+    /// The program for a new run.
+    async fn proven_binary(&self) -> Result<Binary, String> {
+        check_kvm(self.selector.proven(&self.settings, false).await?.program)
+    }
+
+    /// None if a VMM that 0.7.0 has started does not respond.
+    async fn version_of(&self, run: &config::RunSpec, record: &ShimRecord) -> Option<String> {
+        match &run.vmm_version {
+            Some(version) => Some(version.clone()),
+            None => v53::ask_for_version(&record.api_socket).await,
+        }
     }
 
     fn dir(&self, vm: VmId) -> VmDir {
@@ -205,11 +217,34 @@ async fn give_up_volumes(dir: &VmDir, kept: &Hardware) {
 impl Hypervisor for CloudHypervisor {
     fn facts(&self) -> BoxFuture<'_, HypervisorFacts> {
         Box::pin(async {
-            let (version, reason) = match self.detect().await {
+            let (version, reason) = match self.selector.current().await.and_then(|it| check_kvm(it.program)) {
                 Ok(binary) => (binary.version, String::new()),
                 Err(reason) => (String::new(), reason),
             };
             HypervisorFacts { kind: HypervisorKind::CloudHypervisor, version, reason }
+        })
+    }
+
+    fn selection(&self) -> BoxFuture<'_, Option<Selection>> {
+        Box::pin(async { self.selector.current().await.ok() })
+    }
+
+    fn proven_selection(&self) -> BoxFuture<'_, Option<Selection>> {
+        Box::pin(async { self.selector.proven(&self.settings, true).await.ok() })
+    }
+
+    fn running_version(&self, vm: VmId) -> BoxFuture<'_, Result<Option<(u64, String)>, Error>> {
+        Box::pin(async move {
+            let dir = self.dir(vm);
+            let files = reconfigure::blocking(move || -> Result<_, Error> {
+                Ok(reconfigure::present_run(&dir)?
+                    .zip(dir.shim().map_err(io_error("cannot read", dir.path()))?))
+            });
+            let Some((run, record)) = files.await?? else { return Ok(None) };
+            let version = self.version_of(&run, &record).await;
+            let version = version
+                .ok_or_else(|| Error::Unknown("Cloud Hypervisor has not named its version".to_owned()))?;
+            Ok(Some((run.start.run, version)))
         })
     }
 

@@ -65,8 +65,6 @@ pub fn disk_space(dir: &Path) -> io::Result<DiskSpace> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct KvmFacts {
     pub max_vcpus: usize,
-    /// Saving nested state works, which snapshots and live migration need.
-    pub nested_state: bool,
 }
 
 /// Opens `/dev/kvm` and asks for its abilities. The error says what is wrong and what to do about it.
@@ -90,7 +88,7 @@ pub fn kvm() -> Result<KvmFacts, String> {
             ));
         }
     }
-    Ok(KvmFacts { max_vcpus: kvm.get_max_vcpus(), nested_state: kvm.check_extension(Cap::NestedState) })
+    Ok(KvmFacts { max_vcpus: kvm.get_max_vcpus() })
 }
 
 /// The CPU features that KVM offers to guests, with one value for each of [`CPUID_WORDS`](holm_model::migration_facts::CPUID_WORDS).

@@ -29,16 +29,40 @@ pub use crate::lease::{Lease, LeaseId};
 use crate::link::Link;
 pub use crate::nic::{Nic, StaticAddress};
 pub use crate::pci::PciAddress;
+use crate::program::Binary;
 pub use crate::screen_status::{CD_DRIVES, Cd, ScreenStatus};
 pub use crate::seed::Seed;
 use crate::usb::{UsbStatus, WantedDevice};
 pub use crate::vm_state::ExitCause;
 pub use crate::volume::SharedVolume;
 
+/// The program with which a host starts guests.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    pub program: Binary,
+    /// Why the host does not use the program that it prefers, with the next step.
+    pub obstacle: Option<String>,
+}
+
 /// A driver of VMs on this host.
 pub trait Hypervisor: Send + Sync + 'static {
     /// The kind of hypervisor, and whether it can work; asked at start and again from time to time.
     fn facts(&self) -> BoxFuture<'_, HypervisorFacts>;
+
+    /// None if the driver needs no program, or has none. It does not wait for a test guest, which can still change the choice.
+    fn selection(&self) -> BoxFuture<'_, Option<Selection>> {
+        Box::pin(async { None })
+    }
+
+    /// As [`selection`](Self::selection), after the test guests that are due.
+    fn proven_selection(&self) -> BoxFuture<'_, Option<Selection>> {
+        self.selection()
+    }
+
+    /// The present run of `vm`, and the version of its program. None without a run, or without a program.
+    fn running_version(&self, _vm: VmId) -> BoxFuture<'_, Result<Option<(u64, String)>, Error>> {
+        Box::pin(async { Ok(None) })
+    }
 
     /// Every VM that has a directory here, whatever its state.
     fn vms(&self) -> BoxFuture<'_, Result<Vec<VmId>, Error>>;

@@ -32,6 +32,7 @@ pub mod oom;
 pub mod option_rom;
 pub mod packed_disk;
 pub mod pci;
+mod program;
 mod progress;
 pub mod screen;
 mod screen_status;

@@ -116,6 +116,14 @@ struct ShimResources {
     gate: Option<Gate>,
 }
 
+/// The program `holmd-shim`. A shim starts its own program again as the process of a screen.
+pub fn program(words: Vec<OsString>) -> std::process::ExitCode {
+    match words.split_first() {
+        Some((mode, rest)) if mode == crate::screen::MODE => crate::screen::main(rest),
+        _ => main(words),
+    }
+}
+
 /// Starts the shim for one run of one VM; `args` are those after the subcommand. The process that calls
 /// this ends with 0 once the VMM was forked, else with the reason on standard error and one of the `EXIT_`s or
 /// 1; the shim itself lives on as another process. Must be called while this process has one thread.

@@ -1,5 +1,5 @@
-//! One Cloud Hypervisor process: finding and checking the program, the configuration it gets, forking and ending it,
-//! its API and its events. The shim drives it; the driver, above both, only asks which program there is.
+//! One Cloud Hypervisor process: the configuration it gets, forking and ending it,
+//! its API and its events. The shim drives it.
 
 pub mod address_width;
 pub mod client;
@@ -12,7 +12,6 @@ pub mod info;
 mod lifeline;
 pub mod migration_stream;
 pub mod process;
-pub mod program;
 pub mod relocate;
 pub mod validate;
 pub mod workers;

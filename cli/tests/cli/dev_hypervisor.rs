@@ -46,7 +46,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
     let program = std::fs::read(site.dev.holm.with_file_name("stand-in-vmm")).unwrap();
     let checksum = hex::encode(Sha256::digest(&program));
     let server = WebServer::start(move |_, head| match head.request() {
-        "GET /cloud-hypervisor/releases/download/v53.0/cloud-hypervisor-static" => {
+        "GET /cloud-hypervisor/releases/download/v55.0/cloud-hypervisor-static" => {
             response(200, "", &program)
         }
         path if path.ends_with("/CLOUDHV.fd") => response(200, "", FIRMWARE),
@@ -64,7 +64,7 @@ async fn cluster_runs_the_verified_download_and_otherwise_simulates() {
     assert_eq!((server.take().len(), kind(&site)), (0, "simulated".into()));
     site.good("dev down");
 
-    assert!(stderr(&up(&site, true)).contains("instead of 448af3d4"));
+    assert!(stderr(&up(&site, true)).contains("instead of ce7133bf"));
     assert_eq!((file.exists(), kind(&site)), (false, "simulated".into()));
     site.good("dev down");
 

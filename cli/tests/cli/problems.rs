@@ -266,6 +266,11 @@ fn every_kind_has_a_case() {
         "network-unencrypted",
         // `dev::local_accounts` has its case.
         "cluster-open",
+        // `hosts::hypervisors` has these.
+        "vm-hypervisor-faulty",
+        "hypervisor-outdated",
+        // It needs systemd and apt, so the lab's proof `host-files` has its case.
+        "release-incomplete",
     ];
     assert_eq!(Vec::from_iter(all.filter(|kind| !covered.contains(kind))), elsewhere);
 }

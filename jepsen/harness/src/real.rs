@@ -63,6 +63,18 @@ fn search_path(first: &Path) -> String {
     format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", first.display())
 }
 
+/// The text of a script that runs `stand-in-vmm` as another release of Cloud Hypervisor, such as `v53.0`.
+///
+/// # Errors
+/// If the program cannot be built.
+pub fn stand_in_script(release: &str) -> anyhow::Result<String> {
+    let program = binary::stand_in_vmm()?;
+    Ok(format!(
+        "#!/bin/sh\n[ \"$1\" != --version ] || exec echo cloud-hypervisor {release}.0-stand-in\nexec '{}' \"$@\"\n",
+        program.display()
+    ))
+}
+
 /// A temporary directory in which `stand-in-vmm` has the name of the real VMM.
 #[derive(Debug)]
 pub struct StandIn(tempfile::TempDir);

@@ -11,7 +11,7 @@ use holm_node_base::config::HypervisorConfig;
 use holm_node_base::host::{hypervisor, release};
 use holm_raft::cadence;
 use holm_vmm::cloud_hypervisor::boot_test::{self, BootTest, Payload};
-use holm_vmm::cloud_hypervisor::{ProgramFinder, ShimCommand, firmware};
+use holm_vmm::cloud_hypervisor::{ShimCommand, file_identity as identity, firmware};
 use holm_vmm::confinement::script;
 use holm_vmm::task::spawn_blocking;
 use holm_vmm::{durable, host};
@@ -47,18 +47,11 @@ pub fn has_passed(data_dir: &Path, file: &Path) -> bool {
     record.failure.is_none() && record.inputs.contains(&identity(file))
 }
 
-fn identity(path: &Path) -> String {
-    let found =
-        path.metadata().map(|it| format!("{} {} {}.{}", it.ino(), it.size(), it.ctime(), it.ctime_nsec()));
-    format!("{} {}", path.display(), found.unwrap_or_default())
-}
-
 pub struct GuestTest {
     app: Shared,
     config: HypervisorConfig,
     data_dir: PathBuf,
     shim: ShimCommand,
-    finder: ProgramFinder,
     record: Record,
     /// The text of the node's condition.
     pub failure: watch::Sender<Option<String>>,
@@ -72,7 +65,6 @@ impl GuestTest {
             config: config.clone(),
             data_dir: data_dir.to_owned(),
             shim: hypervisor::shim_command()?,
-            finder: ProgramFinder::default(),
             failure: watch::Sender::new(record.failure.clone()),
             record,
         })
@@ -91,7 +83,7 @@ impl GuestTest {
         let mut head_start = Some(PERIOD);
         loop {
             tokio::time::sleep(head_start.take().unwrap_or_else(|| cadence::pause(PERIOD))).await;
-            // The release has just passed `check-release`, and its hypervisor is selected only when the trial ends.
+            // The release has just passed `check-release`, and a new condition would fail its trial.
             if release::own_trial().is_some() {
                 continue;
             }
@@ -128,7 +120,7 @@ impl GuestTest {
             return None;
         }
         let program =
-            self.finder.find(self.config.binary.as_deref()).await.ok().filter(|it| it.needs_kvm())?;
+            Some(self.app.hypervisor.proven_selection().await?.program).filter(|it| it.needs_kvm())?;
         let vmm_users = hypervisor::vmm_users(&self.config).ok()?;
         Some(BootTest { shim: self.shim.clone(), vmm_binary: program.path, vmm_users })
     }

@@ -87,7 +87,7 @@ mod tests {
         assert_eq!(topology.cpus(), Some(4));
         assert_eq!((topology.numa_node(1), topology.numa_node(2), topology.numa_node(9)), (0, 1, 0));
         assert_eq!(topology.capabilities(), [("numa_nodes".to_owned(), "3".to_owned())].into());
-        let kvm = Some(KvmFacts { max_vcpus: 1024, nested_state: true });
+        let kvm = Some(KvmFacts { max_vcpus: 1024 });
         let facts = Topology { kvm, ..topology }.capabilities();
         assert_eq!(facts.get("kvm_max_vcpus").map(String::as_str), Some("1024"));
     }

@@ -1,47 +1,39 @@
 //! The capabilities and conditions that describe a node's Cloud Hypervisor and the guests that it can migrate.
 
-use std::path::PathBuf;
-
 use holm_api::check::SHMEM_HUGE_PAGES;
 use holm_model::condition::{BOOT_HELPER_MISSING, KVM_MISSING};
+use holm_model::hypervisor_versions;
 use holm_model::hypervisors::is_top_without_vms;
-use holm_model::migration_facts::{ADDRESS_BITS, NESTED_STATE};
+use holm_model::limits::clip;
+use holm_model::migration_facts::ADDRESS_BITS;
 use holm_model::node::{HYPERVISOR_SHA256, HypervisorFacts, HypervisorKind};
 use holm_model::{State, guests, image};
 use holm_node_base::health::compares_hosts;
 use holm_vmm::boot_helper::Grub;
-use holm_vmm::cloud_hypervisor::{ProgramFinder, file_sha256};
-use holm_vmm::host::{self, KvmFacts};
+use holm_vmm::cloud_hypervisor::{Binary, file_sha256};
+use holm_vmm::host;
+use holm_vmm::hypervisor::{Hypervisor, Selection};
 
 /// Reads the program once for each version, because it has several megabytes.
+#[derive(Default)]
 pub struct HypervisorProbe {
-    configured: Option<PathBuf>,
-    finder: ProgramFinder,
-    /// The version and its SHA-256.
-    known: Option<(String, String)>,
+    /// The program and its SHA-256.
+    known: Option<(Binary, String)>,
 }
 
 impl HypervisorProbe {
-    pub fn new(configured: Option<PathBuf>) -> Self {
-        Self { configured, finder: ProgramFinder::default(), known: None }
-    }
-
-    pub async fn capabilities(&mut self, facts: &HypervisorFacts) -> Vec<(String, String)> {
-        if facts.kind != HypervisorKind::CloudHypervisor {
-            return Vec::new();
+    pub async fn capabilities(&mut self, driver: &dyn Hypervisor) -> Vec<(String, String)> {
+        let Some(Selection { program, obstacle }) = driver.selection().await else { return Vec::new() };
+        if self.known.as_ref().is_none_or(|(known, _)| *known != program) {
+            let path = program.path.clone();
+            let sha256 = holm_vmm::task::spawn_blocking(move || file_sha256(&path)).await;
+            self.known = sha256.ok().and_then(Result::ok).map(|sha256| (program, sha256));
         }
-        let Ok(program) = self.finder.find(self.configured.as_deref()).await else { return Vec::new() };
-        let kvm = program.needs_kvm().then(host::kvm).and_then(Result::ok);
-        if self.known.as_ref().is_none_or(|(version, _)| *version != program.version) {
-            let sha256 = holm_vmm::task::spawn_blocking(move || file_sha256(&program.path)).await;
-            self.known = sha256.ok().and_then(Result::ok).map(|sha256| (program.version, sha256));
-        }
-        let nested = |kvm: KvmFacts| if kvm.nested_state { "yes" } else { "no" }.to_owned();
         let found = [
             (ADDRESS_BITS, Some(host::guest_address_bits().to_string())),
-            (NESTED_STATE, kvm.map(nested)),
             (SHMEM_HUGE_PAGES, shmem_huge_pages().filter(|_| holm_vmm::option_rom::IS_SUPPORTED)),
             (HYPERVISOR_SHA256, self.known.as_ref().map(|(_, sha256)| sha256.clone())),
+            (hypervisor_versions::OBSTACLE, obstacle.as_deref().map(clip)),
         ];
         found.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).collect()
     }

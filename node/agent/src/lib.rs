@@ -9,6 +9,7 @@ pub mod fence;
 pub mod file_report;
 mod guest_hardware;
 pub mod guest_test;
+mod guest_versions;
 mod hardware;
 mod hardware_attempt;
 mod hardware_interfaces;

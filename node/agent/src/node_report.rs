@@ -36,6 +36,7 @@ use holm_vmm::drbd::Drbd;
 use holm_vmm::host;
 use tokio_util::sync::CancellationToken;
 
+use super::guest_versions::GuestVersions;
 use super::host_facts::{self, Cpu};
 use super::host_parts::{DedicatedParts, DetectedParts};
 use super::host_setup::SetupProbe;
@@ -75,8 +76,6 @@ pub struct NodeSettings {
     pub dedicated: DedicatedParts,
     /// Firmware that boots disk images, if it is not in a usual place.
     pub firmware: Option<PathBuf>,
-    /// Cloud Hypervisor, if it is not on `PATH`.
-    pub binary: Option<PathBuf>,
     /// Why the latest test guest has failed.
     pub guest_failure: tokio::sync::watch::Receiver<Option<String>>,
     /// None until the host has been examined.
@@ -101,7 +100,8 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut reported_at: Option<Instant> = None;
     let mut smart = SmartWatch::start(here.places.smart.clone(), here.places.data_dir.clone());
     let mut probe = HostProbe::new(here.places.clone());
-    let mut hypervisor = HypervisorProbe::new(here.binary.clone());
+    let mut hypervisor = HypervisorProbe::default();
+    let mut guest_versions = GuestVersions::default();
     // Nodes for development and tests do not examine the machine that they share.
     let mut setup = matches!(here.places.smart, SmartSource::Below(_)).then(SetupProbe::default);
     let mut survey = RecoverySurvey::new(&app, Arc::clone(&found));
@@ -132,11 +132,12 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             }
         };
         let facts = app.hypervisor.facts().await;
-        let of_hypervisor = hypervisor.capabilities(&facts).await;
+        let of_hypervisor = hypervisor.capabilities(app.hypervisor.as_ref()).await;
         let mut report =
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
         report.capabilities.extend(of_hypervisor);
         report.capabilities.extend(app.web.capabilities());
+        guest_versions.add_to(&app, &mut report).await;
         if let Some(setup) = &mut setup {
             setup.add_to(&app, &mut report).await;
         }

@@ -55,6 +55,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         }
         launch::execute_selected(archive::DAEMON, version, is_daemon);
     }
+    holm_node_base::host::hypervisor::folders().use_in_process();
     let command = || Cli::command().version(version);
     let cli = Cli::from_arg_matches(&command().get_matches()).unwrap_or_else(|error| error.exit());
     let result = match cli.command {

@@ -15,10 +15,12 @@ use crate::version;
 pub const MANIFEST: &str = "manifest.json";
 pub const DAEMON: &str = "holmd";
 pub const CLI: &str = "holm";
-/// The optional folder with `cloud-hypervisor` and `CLOUDHV.fd`.
+pub const SHIM: &str = "holmd-shim";
+/// The folder with `cloud-hypervisor` and `CLOUDHV.fd`. Archives of 0.7.0 and earlier can lack it.
 pub const HYPERVISOR_DIR: &str = "hypervisor";
 pub const HYPERVISOR: &str = "hypervisor/cloud-hypervisor";
-pub const FIRMWARE: &str = "hypervisor/CLOUDHV.fd";
+/// The same folder below the prefix of a package or a tarball.
+pub const PACKAGED_HYPERVISOR_DIR: &str = "lib/holm/hypervisor";
 
 pub const UNPACKED_BYTES_MAX: u64 = 4 << 30;
 const ENTRIES_MAX: usize = 1_000;

@@ -9,7 +9,7 @@ use std::path::Path;
 use digest_io::IoWrapper;
 use sha2::{Digest, Sha256};
 
-use crate::archive::{self, CLI, DAEMON, HYPERVISOR, HYPERVISOR_DIR, MANIFEST, Manifest};
+use crate::archive::{self, CLI, DAEMON, HYPERVISOR, HYPERVISOR_DIR, MANIFEST, Manifest, SHIM};
 use crate::error::{Error, failed};
 use crate::host::{if_present, replace, sync_parent};
 use crate::installation::Installation;
@@ -28,14 +28,20 @@ impl Installation {
         self.unpack(archive)
     }
 
+    pub(crate) fn create_dir(&self) -> Result<(), Error> {
+        let dir = self.dir();
+        if dir.exists() {
+            return Ok(());
+        }
+        fs::create_dir_all(&dir)
+            .and_then(|()| fs::set_permissions(&dir, Permissions::from_mode(0o755)))
+            .map_err(failed("create", &dir))?;
+        sync_parent(&dir)
+    }
+
     fn unpack(&self, archive: &Path) -> Result<Manifest, Error> {
         let (dir, partial) = (self.dir(), self.dir().join(PARTIAL));
-        if !dir.exists() {
-            fs::create_dir_all(&dir)
-                .and_then(|()| fs::set_permissions(&dir, Permissions::from_mode(0o755)))
-                .map_err(failed("create", &dir))?;
-            sync_parent(&dir)?;
-        }
+        self.create_dir()?;
         remove(&partial)?;
         archive::check_space(&dir, 0)?;
         fs::create_dir(&partial).map_err(failed("create", &partial))?;
@@ -92,8 +98,9 @@ impl Installation {
         let running: BTreeSet<_> =
             processes.flatten().filter_map(|it| inode(&it.path().join("exe"))).collect();
         let runs = |release: &String| {
-            let mut inodes =
-                [DAEMON, CLI, HYPERVISOR].into_iter().filter_map(|name| inode(&self.file(release, name)));
+            let mut inodes = [DAEMON, CLI, SHIM, HYPERVISOR]
+                .into_iter()
+                .filter_map(|name| inode(&self.file(release, name)));
             inodes.any(|inode| running.contains(&inode))
         };
         let good = self.good()?;
@@ -127,7 +134,7 @@ mod tests {
         let installation = Installation::below(dir.path().to_owned());
         for (version, extra) in releases {
             installation.unpack(&archive(dir.path(), version, *extra)).unwrap();
-            installation.commit(version, "0.5.0").unwrap();
+            installation.commit(version, "0.5.0", true).unwrap();
             installation.remove_unused().unwrap();
         }
         (dir, installation)
@@ -187,7 +194,7 @@ mod tests {
         unpack(PLAIN).unwrap();
         unpack(WITHOUT_HYPERVISOR).unwrap();
         assert!(!installation.file("1.0.0", HYPERVISOR).exists());
-        installation.commit("1.0.0", "0.5.0").unwrap();
+        installation.commit("1.0.0", "0.5.0", true).unwrap();
         unpack(WITHOUT_HYPERVISOR).unwrap();
         assert!(matches!(unpack(PLAIN), Err(Error::InUse(_))));
         assert!(!installation.dir().join(PARTIAL).exists());

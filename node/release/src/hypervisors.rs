@@ -1,13 +1,13 @@
 //! Keeps each release together with the hypervisor that it ran with.
 //!
-//! An archive need not contain a hypervisor, so a record names the *source* of each one: the release that has brought it, or none
-//! for the host's own. The link changes only when the release does, so an administrator can remove it.
+//! An older archive can lack a hypervisor, and a host can be unable to use a new one. A record therefore names the *source* of each:
+//! the release that has brought it, or none for the host's own. The link changes only when the release does, so an administrator can remove it.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::archive::{HYPERVISOR, HYPERVISOR_DIR};
+use crate::archive::{HYPERVISOR, HYPERVISOR_DIR, PACKAGED_HYPERVISOR_DIR};
 use crate::error::Error;
 use crate::installation::Installation;
 use crate::version;
@@ -70,25 +70,33 @@ impl Installation {
         Ok(!self.has_hypervisor(release) && self.source_for(release)? != self.linked(HYPERVISOR_DIR)?)
     }
 
-    /// Records the hypervisor for the release `to`, which is about to replace `from`.
-    pub(crate) fn plan_hypervisor(&self, from: &str, to: &str) -> Result<(), Error> {
-        let mut history = self.history();
+    /// The folders of the packages' hypervisors, and then the link.
+    pub fn hypervisor_folders(&self) -> [PathBuf; 3] {
+        let packaged = |prefix: &str| self.root().join(prefix).join(PACKAGED_HYPERVISOR_DIR);
+        [packaged("usr"), packaged("usr/local"), self.dir().join(HYPERVISOR_DIR)]
+    }
+
+    /// Records the hypervisor for the release `to`, which is about to replace `from`. Unless the host `can_use` the release's own,
+    /// it keeps the present one.
+    pub(crate) fn plan_hypervisor(&self, from: &str, to: &str, can_use: bool) -> Result<(), Error> {
+        let (mut history, present) = (self.history(), self.linked(HYPERVISOR_DIR)?);
         // The trial may have begun with `restore_hypervisor`.
         if history.current.as_deref() != Some(to)
             || self.has_hypervisor(to)
             || self.needs_earlier_hypervisor(to)?
         {
-            history.note(from, self.linked(HYPERVISOR_DIR)?);
-            history.note(to, self.source_for(to)?);
+            history.note(from, present.clone());
+            history
+                .note(to, if can_use || !self.has_hypervisor(to) { self.source_for(to)? } else { present });
             history.current = None;
         }
         self.write(FILE, &history, true)
     }
 
-    /// Selects an earlier hypervisor before the trial of `to`, because that can be 0.5.0, which would keep the present one.
+    /// Selects an earlier hypervisor before the trial of `to`, if that release has none of its own.
     pub fn restore_hypervisor(&self, from: &str, to: &str) -> Result<(), Error> {
         if self.needs_earlier_hypervisor(to)? {
-            self.plan_hypervisor(from, to)?;
+            self.plan_hypervisor(from, to, true)?;
             self.select_hypervisor(to)?;
         }
         Ok(())

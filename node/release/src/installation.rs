@@ -101,13 +101,13 @@ impl Installation {
         Ok(self.good()?.filter(|good| !self.is_replaced(good, packaged)))
     }
 
-    /// Makes an unpacked release the good one, and then selects its hypervisor. It is safe to repeat.
-    pub fn commit(&self, release: &str, packaged: &str) -> Result<(), Error> {
+    /// Makes an unpacked release the good one, and then selects its hypervisor if the host `can_use_hypervisor`. It is safe to repeat.
+    pub fn commit(&self, release: &str, packaged: &str, can_use_hypervisor: bool) -> Result<(), Error> {
         let selected = self.selected(packaged)?;
         if selected.as_deref() != Some(release) {
             let from = selected.as_deref().unwrap_or_else(|| version::of_program(packaged));
             let earlier = if version::is_older(from, release) { from } else { "" };
-            self.plan_hypervisor(from, release)?;
+            self.plan_hypervisor(from, release, can_use_hypervisor)?;
             self.forget_crashes(release)?;
             replace(&self.file(release, EARLIER), earlier.as_bytes(), true)?;
         }

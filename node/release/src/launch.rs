@@ -18,6 +18,11 @@ static OWN: OnceLock<&str> = OnceLock::new();
 
 /// The version of this program.
 pub fn own_version() -> &'static str {
+    version::of_program(own_build())
+}
+
+/// The `--version` of this program, which also names its commit.
+pub fn own_build() -> &'static str {
     OWN.get().copied().unwrap_or(env!("CARGO_PKG_VERSION"))
 }
 
@@ -38,7 +43,7 @@ pub fn packaged() -> String {
 
 /// Returns only if this program is the one to run. `own` is its `--version`. Only the daemon can begin a trial.
 pub fn execute_selected(program: &str, own: &'static str, is_daemon: bool) {
-    OWN.get_or_init(|| version::of_program(own));
+    OWN.get_or_init(|| own);
     let Some(installation) = Installation::find().filter(|_| executed_release().is_none()) else { return };
     let good = installation.good().unwrap_or_else(|error| warned(&error));
     let trial = match is_daemon {

@@ -483,7 +483,7 @@ impl Drop for Daemon {
             let mut found = process::of_folder(self.path());
             found.retain(|it| it.command.contains("holmd"));
             // The daemon ends first, so that it restarts no guest.
-            found.sort_by_key(|it| it.command.contains(" shim "));
+            found.sort_by_key(|it| it.command.contains("shim "));
             for process in found {
                 let _ = process.kill();
             }

@@ -4,7 +4,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use holm_harness::binary;
+use holm_harness::real;
 use holm_testing::{find_program, skip};
 use nix::sched::{CloneFlags, unshare};
 use serde_json::{Value, json};
@@ -29,11 +29,14 @@ impl Site {
             skip(test, why);
             return None;
         }
-        let vmm = binary::stand_in_vmm().expect("the stand-in is built");
+        // Only guests on this release get new interfaces.
+        let script = real::stand_in_script("v53.0").expect("the stand-in is built");
         disk::enter_namespace();
         unshare(CloneFlags::CLONE_NEWNET).expect("root may have a network of its own");
         ip("link set lo up");
         let scratch = tempfile::tempdir().expect("temporary directory");
+        real::path_with_stand_in(scratch.path(), &script).expect("the script is installed");
+        let vmm = scratch.path().join(real::VMM);
         let daemon = Daemon::first_real(&scratch.path().join("holmd"), |data_dir| {
             let file = data_dir.join("holmd.toml");
             let section = format!("[hypervisor]\nbinary = '{}'", vmm.display());

@@ -256,3 +256,38 @@ async fn guest_of_a_script_without_exec_ends_with_its_shim() {
     process::Process::find(shim.as_raw()).unwrap().kill().unwrap();
     until("the hypervisor ends with its shim", PATIENCE, || !vmm.is_alive());
 }
+
+#[tokio::test]
+async fn newer_hypervisor_starts_vms_only_after_its_test_guest() {
+    if !enter_host("newer_hypervisor_starts_vms_only_after_its_test_guest") {
+        return;
+    }
+    let install = |line: &str| {
+        let script =
+            format!("#!/bin/sh\n[ \"$1\" != --version ] || exec echo cloud-hypervisor v99.0\n{line}\n");
+        fs::write("/opt/draft", script).unwrap();
+        shell("install -m 755 /opt/draft /opt/holm/hypervisor/cloud-hypervisor");
+    };
+    install("exit 1");
+    let scratch = tempfile::tempdir().unwrap();
+    let node = Daemon::first_real(&scratch.path().join("holmd"), |_| {}).await;
+    node.make_guest().await;
+    let started_on = async |name: &str| {
+        node.post("/v1/vms", json!({"name": name, "flavor": "tiny", "image": "guest"})).await.expect(202);
+        let vm = node.until_status(name, "ACTIVE").await;
+        let spec = node.data_dir().join("vms").join(vm["id"].as_str().unwrap()).join("spec.json");
+        serde_json::from_slice::<serde_json::Value>(&fs::read(spec).unwrap()).unwrap()["vmm_version"].clone()
+    };
+    assert_ne!(started_on("first").await, "v99.0");
+    let is_reported = async |node: &Daemon| {
+        node.get("/v1/problems")
+            .await
+            .json
+            .to_string()
+            .contains("because v99.0 has failed its test")
+            .then_some(())
+    };
+    node.until("the node names the hypervisor that it does not use", is_reported).await;
+    install(r#"exec /opt/cloud-hypervisor "$@""#);
+    assert_eq!(started_on("second").await, "v99.0");
+}

@@ -35,7 +35,7 @@ pub use rules::trash_removal;
 pub use rules::wanted;
 pub use rules::web_service;
 pub use rules::{actions, extra_specs, feasible, migration, names, quota, required_node, resize};
-pub use rules::{fitness, hypervisors, retries};
+pub use rules::{fitness, hypervisor_versions, hypervisors, retries};
 pub use rules::{pauses, smbios, usb};
 pub use rules::{power, power_setup};
 pub use state::event::Event;

@@ -13,6 +13,7 @@ pub mod firewall;
 pub mod fitness;
 pub mod guests;
 pub mod holds;
+pub mod hypervisor_versions;
 pub mod hypervisors;
 pub mod image_holders;
 pub mod isolation;

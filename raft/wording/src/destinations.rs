@@ -21,12 +21,16 @@ pub const TEXTS: &[(&str, &str)] = &[
     ("obstacle_cpu_vendor", "the node's CPU vendor is {found}, but the guest runs on {needed}"),
     ("obstacle_cpu_features", "the node's CPU lacks features that the running guest has: {features}"),
     (
+        "obstacle_faulty_sender",
+        "the guest runs on Cloud Hypervisor {version}, whose live migration can damage its data",
+    ),
+    (
         "obstacle_vmm_older",
-        "the node has Cloud Hypervisor {found}, which is older than {source} on the VM's node. Upgrade it first",
+        "the node has Cloud Hypervisor {found}, which is older than {source}, on which the guest runs. Upgrade it first",
     ),
     (
         "obstacle_vmm_too_new",
-        "the node has Cloud Hypervisor {found}, which is more than {max} releases newer than {source} on the VM's node",
+        "the node has Cloud Hypervisor {found}, which is more than {max} releases newer than {source}, on which the guest runs",
     ),
     ("obstacle_network", "the node cannot connect guests to network `{network}`"),
     ("migration_source_down", "the source node `{node}` is down"),

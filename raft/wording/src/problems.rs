@@ -39,6 +39,17 @@ fn describe(kind: AlertKind) -> (&'static str, &'static str, Action) {
         AlertKind::NetworkUnencrypted => {
             ("has an unencrypted network", "had an unencrypted network", Run("check"))
         }
+        AlertKind::VmHypervisorFaulty => (
+            "runs on a hypervisor that can lose data",
+            "ran on a hypervisor that can lose data",
+            Run("check"),
+        ),
+        AlertKind::HypervisorOutdated => {
+            ("has an outdated hypervisor", "had an outdated hypervisor", Run("check"))
+        }
+        AlertKind::ReleaseIncomplete => {
+            ("lacks a part of its release", "lacked a part of its release", Run("check"))
+        }
         AlertKind::ClusterOpen => ("is open", "was open", Run("access show")),
         AlertKind::SignInsFailing => {
             ("cannot sign people in", "could not sign people in", Run("access sso show"))

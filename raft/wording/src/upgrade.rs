@@ -2,6 +2,23 @@
 
 pub const TEXTS: &[(&str, &str)] = &[
     (
+        "problem_vm_needs_restart",
+        "VM {vm} still runs on Cloud Hypervisor {version}, which can lose data. To move it to the new hypervisor, run `holm vm \
+         reboot {vm}`. A reboot from within the guest is not enough",
+    ),
+    (
+        "problem_vm_needs_hypervisor",
+        "VM {vm} runs on Cloud Hypervisor {version}, which can lose data. Node {node} has no better one yet, and `holm check` shows \
+         why. When it has one, reboot the VM with Holm",
+    ),
+    ("problem_hypervisor_kept", "node {node} starts VMs on Cloud Hypervisor {version}, because {cause}"),
+    (
+        "problem_hypervisor_faulty",
+        "node {node} starts VMs on Cloud Hypervisor {version}, which can lose data. Install a later release, or run `holmd \
+         install-hypervisor` there and follow its advice. If `hypervisor.binary` in holmd.toml names that version, remove the setting",
+    ),
+    ("problem_release_incomplete", "node {node} lacks a part of its release: {cause}"),
+    (
         "upgrade_running",
         "an upgrade to {release} is running. Follow it with `holm cluster upgrade --follow`, or end it with `holm cluster \
          upgrade --cancel`",

@@ -87,7 +87,7 @@ fn differing(change: impl FnOnce(&mut NodeReport)) -> (Cluster, VmId) {
     for n in [1, 2] {
         cluster.report_with(n, |report| {
             (report.hypervisor.kind, report.hypervisor.version) =
-                (HypervisorKind::CloudHypervisor, "v50.1".into());
+                (HypervisorKind::CloudHypervisor, "v56.1".into());
             report.hypervisor.reason.clear();
             report.capabilities =
                 crate::cluster::strings(&[("arch", "x86_64"), ("cpu_vendor", "GenuineIntel")]);
@@ -130,12 +130,12 @@ fn obstacle_to_a_live_migration_leaves_the_cold_one() {
             "the node's CPU vendor is AuthenticAMD, but the guest runs on GenuineIntel",
         ),
         (
-            version("v49.0"),
-            "the node has Cloud Hypervisor v49.0, which is older than v50.1 on the VM's node. Upgrade it first",
+            version("v55.0"),
+            "the node has Cloud Hypervisor v55.0, which is older than v56.1, on which the guest runs. Upgrade it first",
         ),
         (
-            version("v53.0"),
-            "the node has Cloud Hypervisor v53.0, which is more than 2 releases newer than v50.1 on the VM's node",
+            version("v59.0"),
+            "the node has Cloud Hypervisor v59.0, which is more than 2 releases newer than v56.1, on which the guest runs",
         ),
     ];
     for (change, expected) in cases {
@@ -164,18 +164,28 @@ fn narrower_cpu_prevents_a_live_migration() {
 }
 
 #[test]
-fn source_without_nested_state_migrates_only_cold() {
-    let (mut cluster, vm) = differing(|_| ());
-    cluster.report_with(1, capability("kvm_nested_state", "no"));
-    let outlook = cluster.outlook(vm, any());
-    assert!(outlook.obstacles[0].message.worded().ends_with("cannot save the state of a running guest"));
-    assert_eq!((outlook.destination, outlook.cold_destination), (None, Some(NodeId(2))));
+fn version_of_the_running_guest_counts_instead_of_the_installed_one() {
+    let obstacle = |run_offset, running: &str| {
+        let (mut cluster, vm) = differing(version("v55.0"));
+        let run = cluster.state.vms[&vm].power.run + run_offset;
+        let capability = holm_model::hypervisor_versions::capability(vm, run, running);
+        cluster.report_with(1, |report| report.capabilities.extend([capability]));
+        assert_eq!(destination(&cluster, vm, cold()), Some(2));
+        cluster.outlook(vm, any()).obstacles.first().map(|obstacle| obstacle.message.worded())
+    };
+    assert_eq!(obstacle(0, "v55.0"), None);
+    assert_eq!(obstacle(0, "v54.2"), None);
+    assert_eq!(
+        obstacle(0, "v53.0-246-gae44c2971").unwrap(),
+        "the guest runs on Cloud Hypervisor v53.0-246-gae44c2971, whose live migration can damage its data"
+    );
+    assert!(obstacle(1, "v55.0").unwrap().contains("older than v56.1"), "the report is about another run");
 }
 
 #[test]
 fn newer_node_or_unknown_facts_are_no_obstacle() {
     let unreported: Change = Box::new(|report| report.migration = None);
-    for change in [version("v50.0"), version("v52.3"), features([u32::MAX; 3]), unreported] {
+    for change in [version("v56.0"), version("v58.3"), features([u32::MAX; 3]), unreported] {
         let (cluster, vm) = differing(change);
         assert_eq!(destination(&cluster, vm, any()), Some(2));
     }
@@ -332,7 +342,7 @@ fn rebalance_by_migration_moves_running_pinned_vms_once() {
 
 #[test]
 fn rebalance_by_migration_stops_no_guest() {
-    let (mut cluster, first) = differing(version("v49.0"));
+    let (mut cluster, first) = differing(version("v55.0"));
     cluster.small_on(1);
     let moved = |cluster: &Cluster| -> Vec<VmId> {
         let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), Scope::All);
@@ -340,7 +350,7 @@ fn rebalance_by_migration_stops_no_guest() {
     };
     assert_eq!(moved(&cluster), []);
     let plan = rebalance(&cluster.state, &Policy::default(), Bounds::default(), Scope::All);
-    assert!(plan.fixed[0].why.contains("v49.0"), "{plan:?}");
+    assert!(plan.fixed[0].why.contains("v55.0"), "{plan:?}");
     cluster.switch_off(first);
     assert_eq!(moved(&cluster), [first]);
 }

@@ -291,8 +291,11 @@ fn known_obstacles_are_named_before_anything_moves() {
 fn a_migration_that_works_in_only_one_direction_is_foreseen() {
     let mut site = Site::of(3);
     site.cluster.cordon(3, "fan");
-    for (node, version) in [(1, "v54.0"), (2, "v53.0")] {
-        site.cluster.report_with(node, |report| report.hypervisor.version = version.into());
+    for (node, version) in [(1, "v56.0"), (2, "v55.0")] {
+        let kind = holm_model::node::HypervisorKind::CloudHypervisor;
+        let facts =
+            holm_model::node::HypervisorFacts { kind, version: version.into(), reason: String::new() };
+        site.cluster.report_with(node, |report| report.hypervisor = facts);
     }
     assert_eq!(site.obstacles(OPTIONS), ["reboot_return_failed"]);
     assert_eq!(site.obstacles(RebootOptions { return_vms: false, ..OPTIONS }), ["reboot_vm_blocked"]);

@@ -104,6 +104,7 @@ impl BootTest {
             run_dir: dir.to_owned(),
             shim: self.shim,
             vmm_binary: Some(self.vmm_binary),
+            proof_file: None,
             firmware,
             screen_rom: None,
             vmm_users: self.vmm_users,

@@ -1,7 +1,4 @@
-//! Finds the devices whose workers have ended, and replaces such network interfaces.
-//!
-//! Only the VMM's log and threads are read, so this works with the shims of all releases. Each step of a replacement is
-//! recorded before it is made, and any later call continues it. A disk is never replaced, because its file systems would be lost.
+//! Finds the devices whose workers have ended. Only the VMM's log and threads are read, so this works with the shims of all releases.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::CloudHypervisor;
 use super::hotplug::{Guest, Setback};
-use super::reconfigure::{blocking, present_run};
+use super::reconfigure::blocking;
+use super::v53::{Repair, Replacements};
 use crate::durable::{self, Sync};
 use crate::failed_device::{Device, FailedDevice};
 use crate::host::{self, ProcessId};
@@ -23,50 +21,35 @@ use crate::shim::protocol::Op;
 use crate::shim::vmm_log::VmmLog;
 use crate::vm_dir::{ShimRecord, VmDir};
 use crate::vm_files::io_error;
-use crate::vmm_process::config::Net;
 use crate::vmm_process::info::Info;
 use crate::vmm_process::{disks, workers};
 
 const FILE: &str = "failed-devices.json";
-/// An interface is replaced at most this often in `REPLACEMENT_WINDOW`. A guest can make it fail at will.
-const REPLACEMENTS_MAX: usize = 3;
-const REPLACEMENT_WINDOW: Duration = Duration::from_secs(600);
 
 /// The failures in one VMM. It outlasts the lines of the log, which is trimmed.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-struct Record {
+pub(super) struct Record {
     vmm: Option<ProcessId>,
     /// For each worker, the latest line of the log that was taken over.
     seen: BTreeMap<String, String>,
     /// By device id.
-    failures: BTreeMap<String, Failure>,
-    /// The recent replacements, with their times since the host's boot.
-    replacements: Vec<(Mac, Duration)>,
+    pub failures: BTreeMap<String, Failure>,
+    pub replacements: Replacements,
 }
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
-struct Failure {
-    workers: BTreeSet<String>,
-    cause: String,
+pub(super) struct Failure {
+    pub workers: BTreeSet<String>,
+    pub cause: String,
     /// The time since the host's boot, and the number of the guest's resets, when it was noticed.
-    since: Duration,
-    resets: u64,
+    pub since: Duration,
+    pub resets: u64,
     /// A worker logs its death before it ends, so a new failure is kept even if all its workers still run.
-    is_confirmed: bool,
+    pub is_confirmed: bool,
     /// Only for an interface.
-    mac: Option<Mac>,
-    slot: Option<u8>,
-    repair: Repair,
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
-enum Repair {
-    #[default]
-    NotBegun,
-    Removing,
-    Adding,
-    /// The guest has the new interface, and has yet to activate it.
-    Added,
+    pub mac: Option<Mac>,
+    pub slot: Option<u8>,
+    pub repair: Repair,
 }
 
 /// The state of a VMM at one moment.
@@ -117,21 +100,6 @@ impl Record {
         });
     }
 
-    /// Begins the replacements that are due.
-    fn plan_replacements(&mut self) {
-        let now = uptime();
-        self.replacements.retain(|(_, at)| now.saturating_sub(*at) < REPLACEMENT_WINDOW);
-        for failure in
-            self.failures.values_mut().filter(|it| it.is_confirmed && it.repair == Repair::NotBegun)
-        {
-            let Some(mac) = failure.mac else { continue };
-            if self.replacements.iter().filter(|(other, _)| *other == mac).count() < REPLACEMENTS_MAX {
-                self.replacements.push((mac, now));
-                failure.repair = Repair::Removing;
-            }
-        }
-    }
-
     fn failed_devices(&self) -> Vec<FailedDevice> {
         let describe = |(id, failure): (&String, &Failure)| FailedDevice {
             device: (failure.mac.map(Device::Interface))
@@ -143,22 +111,22 @@ impl Record {
         self.failures.iter().filter(|(_, failure)| failure.is_confirmed).map(describe).collect()
     }
 
-    fn store(&self, dir: &VmDir) -> Result<(), Error> {
+    pub fn store(&self, dir: &VmDir) -> Result<(), Error> {
         let path = dir.file(FILE);
         durable::write_json(&path, self, Sync::No).map_err(io_error("cannot write", &path))
     }
 }
 
-fn uptime() -> Duration {
+pub(super) fn uptime() -> Duration {
     Duration::from_nanos(host::boottime_ns())
 }
 
 /// The result of examining a VMM that has logged a death.
-struct Examination {
-    shim: ShimRecord,
-    record: Record,
+pub(super) struct Examination {
+    pub shim: ShimRecord,
+    pub record: Record,
     has_changed: bool,
-    info: Option<Info>,
+    pub info: Option<Info>,
 }
 
 impl CloudHypervisor {
@@ -184,63 +152,8 @@ impl CloudHypervisor {
         }
     }
 
-    pub(super) async fn replace_interfaces(&self, vm: VmId) -> Result<Vec<Mac>, Error> {
-        match self.continue_replacements(vm).await {
-            Ok(replaced) => Ok(replaced),
-            Err(Setback::Error(error)) => Err(error),
-            Err(Setback::Obstacle(obstacle)) => Err(Error::Refused(format!("{obstacle:?}"))),
-        }
-    }
-
-    async fn continue_replacements(&self, vm: VmId) -> Result<Vec<Mac>, Setback> {
-        let (dir, mut replaced) = (self.dir(vm), Vec::new());
-        let Some(run) = present_run(&dir)? else { return Ok(replaced) };
-        let Some(Examination { shim, mut record, info: Some(info), .. }) = self.examine_workers(vm).await?
-        else {
-            return Ok(replaced);
-        };
-        self.refuse_migrating(vm, shim.epoch)?;
-        let guest = Guest::new(shim.control_socket, &dir, run.vmm_user);
-        guest.withdraw_reminders(&info).await;
-        let before = record.clone();
-        record.plan_replacements();
-        if record != before {
-            record.store(&dir)?;
-        }
-        // A guest that has ignored the request for this long releases the interface at its next reboot.
-        let is_recent = |mac| record.replacements.iter().any(|(other, _)| Some(*other) == mac);
-        let removing = record.failures.iter().filter(|(id, failure)| {
-            failure.repair == Repair::Removing && is_recent(failure.mac) && info.devices.contains(id)
-        });
-        let removing: Vec<_> = removing.map(|(id, _)| id.clone()).collect();
-        if !removing.is_empty() {
-            guest.remove_devices(&removing).await?;
-        }
-        // Other workers of the old interface may have ended meanwhile, which must not count against the new one.
-        let Some(Examination { mut record, info: Some(info), .. }) = self.examine_workers(vm).await? else {
-            return Ok(replaced);
-        };
-        for (id, failure) in record.failures.clone() {
-            if !matches!(failure.repair, Repair::Removing | Repair::Adding) || info.devices.contains(&id) {
-                continue;
-            }
-            // A change of the hardware may have detached the interface, or attached it again.
-            let is_attached = info.interfaces.iter().any(|interface| Some(interface.mac) == failure.mac);
-            let nic = run.start.nics.iter().find(|nic| nic.parsed_mac() == failure.mac && !is_attached);
-            let repair = if nic.is_some() { Repair::Adding } else { Repair::Added };
-            record.failures.insert(id.clone(), Failure { repair, ..failure });
-            record.store(&dir)?;
-            let Some(nic) = nic else { continue };
-            // A guest derives the name of an interface from its slot.
-            let slot = failure.slot.filter(|slot| !info.slots.values().any(|taken| taken == slot));
-            guest.add_net(nic, &Net::replacing(id, slot, nic, info.vcpus)).await?;
-            replaced.extend(failure.mac);
-        }
-        Ok(replaced)
-    }
-
     /// Brings the record up to date in memory. None if no device can have failed, which needs no call to the shim.
-    async fn examine_workers(&self, vm: VmId) -> Result<Option<Examination>, Error> {
+    pub(super) async fn examine_workers(&self, vm: VmId) -> Result<Option<Examination>, Error> {
         let (dir, of_thread) = (self.dir(vm), self.dir(vm));
         let (log, stored) = blocking(move || {
             let stored = durable::read_json::<Record>(&of_thread.file(FILE)).ok().flatten();

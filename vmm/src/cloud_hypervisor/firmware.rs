@@ -3,22 +3,24 @@
 
 use std::path::{Path, PathBuf};
 
-/// Places where releases of Holm, administrators, container images and Debian's package `cloudhv-efi-x86-64` put the firmware.
-pub(super) const PLACES: [&str; 4] = [
-    "/opt/holm/hypervisor/CLOUDHV.fd",
+use super::folders::Folders;
+
+pub const FILE: &str = "CLOUDHV.fd";
+/// Places where administrators, container images and Debian's package `cloudhv-efi-x86-64` put the firmware.
+pub(super) const PLACES: [&str; 3] = [
     "/usr/local/share/cloud-hypervisor/CLOUDHV.fd",
     "/usr/share/cloud-hypervisor/CLOUDHV.fd",
     "/usr/share/cloudhv-efi-x86-64/CLOUDHV.fd",
 ];
 
-/// The configured file, or the first one in the usual places. The error names the file and says where to get it.
+/// The configured file, or the first one of a release or in the usual places. The error names the file and says where to get it.
 pub fn find(configured: Option<&Path>) -> Result<PathBuf, String> {
-    find_in(configured, &PLACES.map(Path::new))
+    find_with(configured, &Folders::of_process())
 }
 
-/// The firmware that the host has apart from any release of Holm.
-pub fn outside_releases() -> Option<PathBuf> {
-    find_in(None, &PLACES.map(Path::new)[1..]).ok()
+pub fn find_with(configured: Option<&Path>, folders: &Folders) -> Result<PathBuf, String> {
+    let of_release = folders.files(FILE).next();
+    find_in(configured, &Vec::from_iter(of_release.as_deref().into_iter().chain(PLACES.map(Path::new))))
 }
 
 fn find_in(configured: Option<&Path>, places: &[&Path]) -> Result<PathBuf, String> {

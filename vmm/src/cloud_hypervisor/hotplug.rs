@@ -8,7 +8,7 @@ use holm_model::vm::Obstacle;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::reminder::{Reminders, is_reminder};
+use super::v53::{Reminders, is_reminder};
 use crate::confinement;
 use crate::host::VmmUser;
 use crate::hypervisor::{Error, Nic};
@@ -52,8 +52,8 @@ impl From<Error> for Setback {
 /// A running guest.
 pub struct Guest {
     shim_socket: PathBuf,
-    reminders: Reminders,
-    user: Option<VmmUser>,
+    pub(super) reminders: Reminders,
+    pub(super) user: Option<VmmUser>,
 }
 
 impl Guest {
@@ -136,31 +136,7 @@ impl Guest {
         }
     }
 
-    /// Sends a reminder for the devices whose repeated removal was refused, if one is due.
-    async fn remind(&self, info: &Info, refused: &[&String]) -> Result<bool, Setback> {
-        let next = self.reminders.next(&info.devices, refused);
-        let next = next.map_err(|error| {
-            Error::Unknown(format!("cannot create a file in the VM's directory: {error}"))
-        })?;
-        let Some((id, disk)) = next else { return Ok(false) };
-        confinement::grant(&disk.path, self.user, false)
-            .map_err(io_error("cannot give the VM's group access to", &disk.path))?;
-        // This fails if the guest has no free PCI slot, and the device then stays pending.
-        if self.add_disk(&disk).await.is_err() {
-            return Ok(false);
-        }
-        self.remove_device(&id).await.map(|()| true)
-    }
-
-    /// Removes a reminder that a killed daemon has left in the configuration.
-    pub async fn withdraw_reminders(&self, info: &Info) {
-        for id in info.devices.iter().filter(|id| is_reminder(id)) {
-            // The call is refused for a reminder that was already removed.
-            let _ = self.remove_device(id).await;
-        }
-    }
-
-    async fn remove_device(&self, id: &str) -> Result<(), Setback> {
+    pub(super) async fn remove_device(&self, id: &str) -> Result<(), Setback> {
         self.change(Endpoint::RemoveDevice, json!({"id": id})).await
     }
 

@@ -51,7 +51,7 @@ impl CloudHypervisor {
             offer.check(&spec, false)?;
             let (run, socket) = self.start_receiver(spec, offer).await?;
             has_started = true;
-            let receiver = self.connect_receiver(run, socket).await?;
+            let receiver = self.connect_receiver(run, socket, &mut source).await?;
             self.relay_guest(receiver, &mut source).await
         };
         let outcome = received.await;
@@ -66,20 +66,21 @@ impl CloudHypervisor {
         outcome
     }
 
-    async fn connect_receiver(&self, run: RunSpec, socket: RelaySocket) -> Result<Receiver, Error> {
+    /// Accepts the source's offer, and returns when the VMM has accepted `Start`.
+    async fn connect_receiver(
+        &self,
+        run: RunSpec,
+        socket: RelaySocket,
+        source: &mut FromSource,
+    ) -> Result<Receiver, Error> {
         let dir = self.dir(run.start.vm);
         let record = dir.shim().map_err(io_error("cannot read", dir.path()))?.ok_or(Error::NotHere)?;
-        let connected = async {
+        let held = async {
             let mut hold = Connection::open(&record.control_socket, Op::HoldReceiver).await?;
             let status = hold.next().await?.ok_or(io::ErrorKind::UnexpectedEof)?;
-            let connection = tokio::select! {
-                connection = socket.connect(status.vmm_pid) => connection?,
-                () = hold.gone() => return Err(io::ErrorKind::UnexpectedEof.into()),
-            };
-            Ok((Stream::new(connection), hold, status))
+            Ok((hold, status))
         };
-        let (stream, hold, status) =
-            within(STEP_PATIENCE, connected).await.map_err(|error| lost(&dir, &error))?;
+        let (mut hold, status) = within(STEP_PATIENCE, held).await.map_err(|error| lost(&dir, &error))?;
         if let Some(why) = status.screen.and_then(|screen| screen.missing) {
             return Err(failure(format!("the guest would have no screen: {why}")));
         }
@@ -89,7 +90,23 @@ impl CloudHypervisor {
             ));
         }
         self.watches.go_on(run.start.vm, &record.control_socket);
-        Ok(Receiver { dir, run, record, stream, _hold: hold })
+        source.confirm().await?;
+        // The VMM waits only 10 seconds for its first request, and the guest can need longer to release its USB controller.
+        let (message, payload) = source.next(STEP_PATIENCE).await?;
+        let options = payload.try_into().ok().filter(|_| matches!(message, Message::Start));
+        let start = Request {
+            options: options.ok_or_else(|| unexpected(&message))?,
+            ..Request::new(Command::Start, 0)
+        };
+        let connected = async {
+            tokio::select! {
+                connection = socket.connect(status.vmm_pid) => connection,
+                () = hold.gone() => Err(io::ErrorKind::UnexpectedEof.into()),
+            }
+        };
+        let stream = Stream::new(within(STEP_PATIENCE, connected).await.map_err(|error| lost(&dir, &error))?);
+        let mut receiver = Receiver { dir, run, record, stream, _hold: hold };
+        receiver.call(start, &[]).await.map(|()| receiver)
     }
 
     /// Relays and confirms all messages. The VMM itself refuses a wrong order.
@@ -104,10 +121,6 @@ impl CloudHypervisor {
                 STEP_PATIENCE
             };
             match message {
-                Message::Start => {
-                    let options = payload.try_into().map_err(|_| unexpected(&message))?;
-                    receiver.call(Request { options, ..Request::new(Command::Start, 0) }, &[]).await?;
-                }
                 Message::Config => {
                     files = relocate(
                         &payload,
@@ -136,7 +149,7 @@ impl CloudHypervisor {
                     receiver.complete(paused_for_us).await?;
                     return source.confirm().await;
                 }
-                Message::Offer(_) => return Err(unexpected(&message)),
+                Message::Start | Message::Offer(_) => return Err(unexpected(&message)),
             }
         }
     }

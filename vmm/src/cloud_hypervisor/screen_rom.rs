@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::firmware;
+use super::{Folders, firmware};
 use crate::option_rom::{self, BYTES_MAX, FILE, IS_SUPPORTED, source};
 
 /// Where `holmd install-hypervisor` and the tarball put the ROM.
@@ -28,6 +28,7 @@ fn places(program: Option<&Path>) -> Vec<PathBuf> {
         .flat_map(|dir| [dir.to_owned(), dir.with_file_name("share/holm")]);
     let dirs = own.chain([LOCAL_DIR, PACKAGE_DIR].map(PathBuf::from));
     dirs.map(|dir| dir.join(FILE))
+        .chain(Folders::of_process().files(FILE))
         .chain(firmware::PLACES.map(|it| Path::new(it).with_file_name(FILE)))
         .collect()
 }

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 use futures::future::BoxFuture;
 use holm_model::VmId;
+use holm_model::hypervisor_versions::{self, sender_fault};
+use holm_wording::Worded;
 
 use super::departure::Sending;
 use super::relay_socket::{RelaySocket, check_peer};
@@ -37,6 +39,7 @@ use crate::{host, screen, seal};
 const CHUNK_BYTES: usize = 256 << 10;
 /// The longest silence on the link while zeros are skipped or a response is delayed.
 const SILENCE_LIMIT: Duration = Duration::from_millis(250);
+const DELAY_MIN: Duration = Duration::from_millis(5);
 /// A VMM refuses a migration for a moment after an earlier one was cancelled.
 const SEND_ATTEMPTS: u32 = 10;
 const SEND_RETRY: Duration = Duration::from_millis(100);
@@ -60,9 +63,10 @@ struct Sender {
     _sending: Sending,
 }
 
-/// The request to which the VMM awaits a response.
+/// The step at which the VMM waits.
 enum Stage {
     Config,
+    /// The guest is paused, and this is the state of its devices.
     State(Vec<u8>),
 }
 
@@ -99,6 +103,11 @@ impl CloudHypervisor {
         let run = reconfigure::present_run(&dir)?.ok_or_else(not_running)?;
         let record = dir.shim().map_err(unreadable())?.ok_or_else(not_running)?;
         let vmm = self.vmm_of(&record).map_err(unreadable())?.ok_or_else(not_running)?;
+        // The cluster's record of the version can be outdated.
+        let version = self.version_of(&run, &record).await;
+        if let Some(fault) = sender_fault(version.as_deref().unwrap_or(hypervisor_versions::UNKNOWN)) {
+            return Err(failure(format!("{}. Use --cold", fault.worded())));
+        }
         let status = client::call(&record.control_socket, Op::Watch, TIMEOUT).await;
         let status = status.map_err(|e| failure(format!("the VM's shim is not responding: {e}")))?;
         let controller = screen::offer(status.screen.as_ref(), status.usb.as_ref())?;
@@ -216,6 +225,9 @@ impl Sender {
             let payload = stream.payload(request).await?;
             if request.command == Command::State {
                 self.destination.post(&Message::Paused, &[]).await?;
+                // The last copy of the disks can take minutes, and only the wait after `Complete` has no time limit.
+                stream.confirm().await?;
+                expect(stream.request().await?, &[Command::Complete, Command::CompletePaused])?;
                 self.stage = Some((stream, Stage::State(payload)));
                 return Ok(());
             }
@@ -228,54 +240,69 @@ impl Sender {
             let estimate =
                 previous.map(|(bytes, time)| time.mul_f64(total_bytes as f64 / bytes.max(1) as f64));
             let overrun = pause_limit::overrun(&shim_socket, self.pause_limit, estimate);
-            let (sent_bytes, on_link) = tokio::select! {
+            tokio::select! {
                 relayed = self.relay_pass(&mut stream, &ranges, passes.is_first(), progress) => relayed?,
                 error = overrun => return Err(error.into()),
-            };
-            if passes.is_first() {
-                let duration =
-                    memory::first_pass_duration(total_bytes, sent_bytes, on_link, self.pause_limit);
-                while let Some(rest) = duration.checked_sub(began.elapsed()) {
-                    tokio::time::sleep(rest.min(SILENCE_LIMIT)).await;
-                    let share = began.elapsed().div_duration_f64(duration);
-                    progress.done_bytes.store((total_bytes as f64 * share) as u64, Ordering::Relaxed);
-                    self.destination.call(&Message::Wait, &[]).await?;
-                }
             }
             previous = Some((total_bytes, began.elapsed()));
         }
     }
 
-    /// Returns the bytes sent and the time spent waiting for the link, once the whole pass has arrived.
+    /// Returns when the whole pass has arrived.
     async fn relay_pass(
         &mut self,
         stream: &mut Stream,
         ranges: &[memory::Range],
-        skips_zeros: bool,
+        is_first: bool,
         progress: &Progress,
-    ) -> Result<(u64, Duration), Setback> {
+    ) -> Result<(), Setback> {
         let (mut buffer, mut chunk) = (vec![0; CHUNK_BYTES], Chunk::default());
         let (mut sent_bytes, mut on_link, mut posted) = (0, Duration::ZERO, Instant::now());
+        let (began, total_bytes) = (Instant::now(), ranges.iter().map(|range| range.bytes).sum());
+        let (mut left_bytes, limit) = (total_bytes, self.pause_limit);
+        let missing = |sent_bytes, on_link| match is_first {
+            true => memory::first_pass_duration(total_bytes, sent_bytes, on_link, limit)
+                .saturating_sub(began.elapsed()),
+            false => Duration::ZERO,
+        };
         for range in ranges {
             for offset in (0..range.bytes).step_by(CHUNK_BYTES) {
-                let memory = &mut buffer[..(range.bytes - offset).min(CHUNK_BYTES as u64) as usize];
+                let piece_bytes = (range.bytes - offset).min(CHUNK_BYTES as u64);
+                let memory = &mut buffer[..piece_bytes as usize];
                 stream.read(memory).await?;
-                chunk.add(range.address + offset, memory, skips_zeros);
-                progress.done_bytes.fetch_add(memory.len() as u64, Ordering::Relaxed);
+                chunk.add(range.address + offset, memory, is_first);
+                progress.done_bytes.fetch_add(piece_bytes, Ordering::Relaxed);
+                left_bytes -= piece_bytes;
                 if chunk.content_bytes() >= CHUNK_BYTES || posted.elapsed() >= SILENCE_LIMIT {
                     let ((ranges, payload), began) = (std::mem::take(&mut chunk).encode(), Instant::now());
                     self.destination.post(&Message::Memory { ranges }, &payload).await?;
                     posted = Instant::now();
                     (sent_bytes, on_link) = (sent_bytes + payload.len() as u64, on_link + (posted - began));
                 }
+                let missing = missing(sent_bytes, on_link);
+                self.delay(memory::delay_after_piece(missing, piece_bytes, left_bytes, total_bytes)).await?;
             }
         }
-        let ((ranges, payload), began) = (chunk.encode(), Instant::now());
+        let ((ranges, payload), posted) = (chunk.encode(), Instant::now());
         self.destination.call(&Message::Memory { ranges }, &payload).await?;
-        Ok((sent_bytes + payload.len() as u64, on_link + began.elapsed()))
+        // Only now is the link's rate known for a pass that has fitted into its buffers.
+        let rest = missing(sent_bytes + payload.len() as u64, on_link + posted.elapsed());
+        Ok(self.delay(rest.min(memory::DELAY_MAX)).await?)
     }
 
-    async fn relay_state(&mut self, mut stream: Stream, state: &[u8]) -> Result<(), Setback> {
+    /// Waits without a silence on the link. A delay below the timer's precision is left to the later ones.
+    async fn delay(&mut self, duration: Duration) -> Result<(), Error> {
+        let began = Instant::now();
+        while let Some(rest) = duration.checked_sub(began.elapsed()).filter(|rest| *rest >= DELAY_MIN) {
+            tokio::time::sleep(rest.min(SILENCE_LIMIT)).await;
+            if rest > SILENCE_LIMIT {
+                self.destination.call(&Message::Wait, &[]).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn relay_state(&mut self, stream: Stream, state: &[u8]) -> Result<(), Setback> {
         seal::require(&self.driver.dir(self.vm), self.record.epoch)?;
         for path in &self.cached_volumes {
             let synced = async { tokio::fs::File::open(path).await?.sync_data().await };
@@ -290,8 +317,6 @@ impl Sender {
             }
             false => self.destination.await_answers(0).await?,
         }
-        stream.confirm().await?;
-        expect(stream.request().await?, &[Command::Complete, Command::CompletePaused])?;
         self.driver.stop_source(self.vm, &self.record, &self.vmm, stream).await?;
         let status = client::call(&self.record.control_socket, Op::Watch, TIMEOUT).await.ok();
         let paused_at_ns = status.and_then(|status| status.migration.paused_at_ns);

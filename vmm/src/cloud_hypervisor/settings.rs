@@ -15,8 +15,10 @@ pub struct Settings {
     pub run_dir: PathBuf,
     /// How to start a shim.
     pub shim: ShimCommand,
-    /// The VMM; found on `PATH` when absent.
+    /// The VMM; chosen among those of releases and `PATH` when absent.
     pub vmm_binary: Option<PathBuf>,
+    /// Records which of these has booted the test guest.
+    pub proof_file: Option<PathBuf>,
     /// Firmware that boots disk images without a kernel; looked for in the usual places when absent.
     pub firmware: Option<PathBuf>,
     /// The option ROM of screens; looked for in the usual places when absent.
@@ -25,10 +27,10 @@ pub struct Settings {
     pub vmm_users: Option<UserRange>,
 }
 
-/// A program that calls [`shim::main`](crate::shim::main) with the arguments after `args`.
+/// A program that calls [`shim::main`](crate::shim::main) with the arguments after `args`, and serves screens too.
 #[derive(Clone, Debug)]
 pub struct ShimCommand {
     pub exe: PathBuf,
-    /// Arguments before the shim's own: `["shim"]` for the daemon, which re-executes itself.
+    /// Arguments before the shim's own: `["shim"]` if the daemon executes itself.
     pub args: Vec<OsString>,
 }

@@ -15,6 +15,7 @@ use crate::durable::{self, Sync};
 use crate::host::{self, VmmUser};
 use crate::hypervisor::{Error, ExitCause, StartSpec};
 use crate::migration::channel::{Offer, failure};
+use crate::program;
 use crate::shim::client::Connection;
 use crate::shim::protocol::Op;
 use crate::shim::setup::Args;
@@ -23,7 +24,6 @@ use crate::vm_dir::{ShimRecord, VmDir};
 use crate::vm_files::{self, io_error};
 use crate::vm_state::Phase;
 use crate::vmm_process::config::{self, Incoming, RunSpec};
-use crate::vmm_process::program;
 use crate::vmm_process::validate::validate;
 use crate::volume_links;
 use crate::{confinement, last_run, seal};
@@ -110,7 +110,7 @@ impl CloudHypervisor {
         validate(spec).map_err(Error::BuildFailed)?;
         vm_files::require_plain_disks(&self.dir(spec.vm), spec)?;
         let vfio_groups = host_devices::check(spec).map_err(Error::BuildFailed)?;
-        let binary = self.detect().await.map_err(Error::BuildFailed)?;
+        let binary = self.proven_binary().await.map_err(Error::BuildFailed)?;
         if let Some(lease) = &spec.lease {
             // Checked early, before anything is made; the shim checks again and decides.
             lease.deadline().map_err(Error::NoLease)?;
@@ -238,6 +238,7 @@ impl CloudHypervisor {
             spec.extras.has_screen.then(|| screen_rom::find(self.settings.screen_rom.as_deref()));
         RunSpec {
             vfio_groups: host.vfio_groups,
+            vmm_version: Some(host.binary.version),
             screen_rom,
             ..RunSpec::new(spec, vm_config, host.binary.path, user)
         }

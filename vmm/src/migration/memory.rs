@@ -10,6 +10,10 @@ const MAX_PASSES: u32 = 30;
 const MAX_STALLED_PASSES: u32 = 10;
 /// The VMM aims at the permitted pause divided by this number, see [`first_pass_duration`].
 pub const PAUSE_MARGIN: u32 = 4;
+/// Only the last of this many parts of the first pass is read slowly.
+const SLOWED_PARTS: u64 = 8;
+/// The VMM's socket holds about two pieces, so the VMM can wait for three delays in a row.
+pub const DELAY_MAX: Duration = Duration::from_secs(20);
 
 /// A range of guest addresses, as Cloud Hypervisor encodes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,6 +97,17 @@ pub fn first_pass_duration(
     on_link.mul_f64(total_bytes as f64 / sent_bytes as f64) / PAUSE_MARGIN
 }
 
+/// The delay after a piece of the first pass, if that pass must last `missing` longer and has `left_bytes` after the piece.
+///
+/// The VMM gives up after 120 seconds without progress, so the delay is spread over the pieces of the last part. An earlier
+/// delay would distort the measurement of the link.
+pub fn delay_after_piece(missing: Duration, piece_bytes: u64, left_bytes: u64, total_bytes: u64) -> Duration {
+    if left_bytes > total_bytes / SLOWED_PARTS {
+        return Duration::ZERO;
+    }
+    missing.mul_f64(piece_bytes as f64 / (piece_bytes + left_bytes) as f64).min(DELAY_MAX)
+}
+
 /// Counts the passes of one migration.
 #[derive(Default)]
 pub struct Passes {
@@ -129,6 +144,19 @@ impl Passes {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn hours_of_delay_are_spread_over_the_last_pieces() {
+        let (piece_bytes, total_bytes, wanted) = (256 << 10, 32 << 30, Duration::from_secs(8_000));
+        let (mut missing, mut longest) = (wanted, Duration::ZERO);
+        for left_bytes in (0..total_bytes / piece_bytes).rev().map(|count| count * piece_bytes) {
+            let delay = delay_after_piece(missing, piece_bytes, left_bytes, total_bytes);
+            assert!(delay.is_zero() || left_bytes <= 4 << 30);
+            (missing, longest) = (missing - delay, longest.max(delay));
+        }
+        assert_eq!((missing.as_millis(), longest.as_millis()), (0, 488));
+        assert_eq!(delay_after_piece(wanted, piece_bytes, 0, total_bytes), Duration::from_secs(20));
+    }
 
     fn ranges_of(memory: &[u8], skips_zeros: bool) -> Vec<(u64, u64)> {
         let mut chunk = Chunk::default();

@@ -1,4 +1,4 @@
-//! `holmd screen`. The process confines itself, because it could not load its libraries in an empty root directory.
+//! `holmd-shim screen`. The process confines itself, because it could not load its libraries in an empty root directory.
 
 use std::ffi::{CStr, OsString};
 use std::io::Write;

@@ -188,7 +188,8 @@ fn launch(
     // The console log of an arriving guest is still being transferred, and its file may be replaced.
     let open_log = if spec.incoming.is_some() { BoundedLog::open_later } else { BoundedLog::open };
     let log_writer = LogWriter::fork(dir, open_log, lock).map_err(failed)?;
-    let (console, VmmTerminal { input, output }) = Console::new(listeners.console).map_err(failed)?;
+    let (console, VmmTerminal { input, output }) =
+        Console::new(listeners.console, spec.needs_v53_workarounds()).map_err(failed)?;
     let (events, events_writer) = std::io::pipe().map_err(failed)?;
     set_nonblocking(&events).map_err(failed)?;
     if lease.armed().is_some() {
@@ -202,6 +203,7 @@ fn launch(
     }
     let vmm = Vmm::launch(Launch {
         binary: &spec.vmm_binary,
+        needs_v53_workarounds: spec.needs_v53_workarounds(),
         api: listeners.api.as_fd(),
         events: events_writer.as_fd(),
         lock: lock.as_fd(),

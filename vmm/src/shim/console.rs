@@ -59,7 +59,7 @@ pub struct VmmTerminal {
 
 impl Console {
     /// Makes the terminal, raw from the start.
-    pub fn new(listener: UnixListener) -> io::Result<(Self, VmmTerminal)> {
+    pub fn new(listener: UnixListener, needs_v53_workarounds: bool) -> io::Result<(Self, VmmTerminal)> {
         let OpenptyResult { master, slave } = openpty(None, None)?;
         let mut modes = tcgetattr(&slave)?;
         cfmakeraw(&mut modes);
@@ -81,7 +81,7 @@ impl Console {
             clients: Vec::new(),
             next_id: 0,
             writer: None,
-            input: ConsoleInput::new(Instant::now()),
+            input: ConsoleInput::new(Instant::now(), needs_v53_workarounds),
             buffer: vec![0; 8 * 1024].into(),
         };
         Ok((console, VmmTerminal { input, output: File::from(slave) }))

@@ -3,8 +3,7 @@
 //! Cloud Hypervisor takes all input at once, stores it without a limit, and does not show how much the guest has read. All input
 //! of one boot therefore counts against one limit.
 //!
-//! It also raises an interrupt only when input arrives, and Linux reads at most 256 bytes per interrupt. The input therefore
-//! goes in small pieces, at about the speed of a real port.
+//! The input goes in small pieces, at about the speed of a real port.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -15,7 +14,8 @@ pub const LIMIT_MIB: usize = 16;
 const QUEUE_BYTES: usize = 4 * 1024;
 /// The size of a piece, and the pause after it.
 const PACE: (usize, Duration) = (64, Duration::from_millis(5));
-/// A guest that has fallen behind needs further interrupts, so the end of a long input is spread over a second.
+/// v53 raises an interrupt only when input arrives. A guest that has fallen behind needs further ones, so the end of a long
+/// input is spread over a second.
 const FINAL_PACE: (usize, Duration) = (4, Duration::from_millis(30));
 const FINAL_BYTES: usize = 128;
 const BYTES_PER_INTERRUPT: usize = 256;
@@ -26,13 +26,14 @@ pub struct ConsoleInput {
     queue: Vec<u8>,
     /// The bytes that were accepted since the guest's boot.
     accepted: usize,
+    needs_v53_workarounds: bool,
     is_long: bool,
     next_at: Instant,
 }
 
 impl ConsoleInput {
-    pub fn new(now: Instant) -> Self {
-        Self { queue: Vec::new(), accepted: 0, is_long: false, next_at: now }
+    pub fn new(now: Instant, needs_v53_workarounds: bool) -> Self {
+        Self { queue: Vec::new(), accepted: 0, needs_v53_workarounds, is_long: false, next_at: now }
     }
 
     pub fn has_space(&self) -> bool {
@@ -45,7 +46,7 @@ impl ConsoleInput {
         let fits = self.accepted <= LIMIT_MIB << 20;
         if fits {
             self.queue.extend_from_slice(bytes);
-            self.is_long |= self.queue.len() > BYTES_PER_INTERRUPT;
+            self.is_long |= self.needs_v53_workarounds && self.queue.len() > BYTES_PER_INTERRUPT;
         }
         fits
     }
@@ -82,7 +83,7 @@ mod tests {
 
     /// The sizes of the pieces in which `length` bytes are written.
     fn pieces(length: usize) -> Vec<usize> {
-        let (mut input, mut pieces) = (ConsoleInput::new(Instant::now()), Vec::new());
+        let (mut input, mut pieces) = (ConsoleInput::new(Instant::now(), true), Vec::new());
         assert!(input.accept(&vec![b'\n'; length]));
         while let Some(due) = input.deadline() {
             let mut piece = Vec::new();
@@ -106,7 +107,7 @@ mod tests {
 
     #[test]
     fn limit_holds_until_the_guest_resets() {
-        let mut input = ConsoleInput::new(Instant::now());
+        let mut input = ConsoleInput::new(Instant::now(), true);
         for _ in 0..16 {
             assert!(input.accept(&vec![0; 1 << 20]));
             input.queue.clear();

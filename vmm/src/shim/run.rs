@@ -362,7 +362,7 @@ impl Run {
                     self.step(Input::Abort(ExitCause::Failed { reason }));
                 }
                 // The daemon reports when the guest has arrived, and the VMM's exit explains a broken connection.
-                (Call::PowerButton | Call::ReceiveMigration(_) | Call::SendMigration(_), _) => {}
+                (Call::Ping | Call::PowerButton | Call::ReceiveMigration(_) | Call::SendMigration(_), _) => {}
                 (Call::Forward { client: REPLUG_CLIENT, .. }, result) => self.replug_answered(result, now),
                 (Call::Forward { client, .. }, result) => self.forward_answered(client, result, now),
             }
@@ -374,7 +374,7 @@ impl Run {
         let effects = match state {
             State::Running => self.pause.reported_running(),
             State::Paused => self.pause.reported_paused(),
-            // With --no-shutdown a VM that was on and is `Created` again has powered itself off.
+            // The VMM outlives its guest, so a VM that was on and is `Created` again has powered itself off.
             State::Created | State::Shutdown => return self.step(Input::GuestOff),
             State::BreakPoint => return,
         };

@@ -23,6 +23,7 @@ pub enum Call {
     Create(String),
     Boot,
     Info,
+    Ping,
     PowerButton,
     Pause,
     Resume,
@@ -67,7 +68,7 @@ impl Endpoint {
 impl Call {
     fn method(&self) -> &'static str {
         match self {
-            Call::Info | Call::Forward { endpoint: Endpoint::Info, .. } => "GET",
+            Call::Info | Call::Ping | Call::Forward { endpoint: Endpoint::Info, .. } => "GET",
             _ => "PUT",
         }
     }
@@ -78,6 +79,7 @@ impl Call {
             Call::Create(_) => "vm.create",
             Call::Boot => "vm.boot",
             Call::Info => "vm.info",
+            Call::Ping => "vmm.ping",
             Call::PowerButton => "vm.power-button",
             Call::Pause => "vm.pause",
             Call::Resume => "vm.resume",

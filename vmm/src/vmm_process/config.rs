@@ -7,6 +7,7 @@ pub mod screen;
 use std::path::{Path, PathBuf};
 
 use holm_model::VolumeId;
+use holm_model::hypervisor_versions::release_of;
 use holm_model::vm::{GuestProfile, Hardware};
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +32,9 @@ pub struct RunSpec {
     /// The body of `vm.create`.
     pub vm_config: VmConfig,
     pub vmm_binary: PathBuf,
+    /// As the program prints it. 0.7.0 records none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vmm_version: Option<String>,
     /// With a user, the VMM is confined.
     pub vmm_user: Option<VmmUser>,
     /// The device files for the guest's PCI devices.
@@ -75,6 +79,7 @@ impl RunSpec {
             start,
             vm_config,
             vmm_binary,
+            vmm_version: None,
             vmm_user,
             vfio_groups: Vec::new(),
             vmm_cpus,
@@ -82,6 +87,11 @@ impl RunSpec {
             incoming: None,
             screen_rom: None,
         }
+    }
+
+    /// Whether the run needs the workarounds that `cloud_hypervisor/v53.rs` lists.
+    pub fn needs_v53_workarounds(&self) -> bool {
+        self.vmm_version.as_deref().is_none_or(|version| release_of(version) < 55)
     }
 
     /// Whether the guest gets the controller even without a screen.
@@ -104,7 +114,8 @@ impl RunSpec {
     }
 }
 
-/// The part of Cloud Hypervisor's `VmConfig` that Holm sends.
+/// The part of Cloud Hypervisor's `VmConfig` that Holm sends. Its defaults change between releases, so a setting that matters is
+/// always sent.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct VmConfig {
     cpus: Cpus,
@@ -141,16 +152,15 @@ struct Cpus {
     max_vcpus: u32,
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     affinity: Vec<VcpuAffinity>,
-    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    #[serde(default)]
     kvm_hyperv: bool,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     max_phys_bits: Option<u8>,
     /// Without it, a socket has as many cores as the guest has vCPUs at its boot.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     topology: Option<Topology>,
-    /// The default is true.
-    #[serde(skip_serializing_if = "Option::is_none", default)]
-    nested: Option<bool>,
+    #[serde(default = "is_on")]
+    nested: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -168,11 +178,31 @@ struct Memory {
     /// Transparent huge pages: off for a tiny guest, where one for each region would be most of its memory.
     thp: bool,
     /// Whether the process of a screen can map it.
-    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    #[serde(default)]
     shared: bool,
     /// Guest addresses for memory that is added later, in bytes.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     hotplug_size: Option<u64>,
+    #[serde(default)]
+    hotplug_method: HotplugMethod,
+    /// Pages that are merged between guests reveal their content through timing.
+    #[serde(default)]
+    mergeable: bool,
+    /// A guest takes the host's memory only when it uses it.
+    #[serde(default)]
+    prefault: bool,
+}
+
+/// ACPI is deprecated, but virtio-mem needs a driver that many guests lack. They would not get the memory.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+enum HotplugMethod {
+    #[default]
+    Acpi,
+}
+
+/// The value of a setting that the `spec.json` of 0.7.0 omits.
+pub(super) fn is_on() -> bool {
+    true
 }
 
 /// An empty balloon, through which the guest returns its free pages to the host.
@@ -209,24 +239,26 @@ pub const NET_PREFIX: &str = "net-";
 pub struct Net {
     tap: String,
     mac: String,
-    id: String,
+    pub id: String,
     /// Counts receive and transmit queues separately.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     num_queues: Option<u32>,
     /// The PCI slot, unless the first free one will do.
     #[serde(skip_serializing_if = "Option::is_none", default)]
-    pci_device_id: Option<u8>,
+    pub pci_device_id: Option<u8>,
+    /// Without the offloads, the guest sends and receives each packet on its own.
+    #[serde(default = "is_on")]
+    offload_csum: bool,
+    #[serde(default = "is_on")]
+    offload_tso: bool,
+    #[serde(default = "is_on")]
+    offload_ufo: bool,
 }
 
 impl Net {
     /// An interface for `vm.add-net`. Its id cannot be that of another interface, even after a migration.
     pub fn added(nic: &Nic, vcpus: u32) -> Self {
         Self::new(nic.mac.replace(':', ""), nic, vcpus)
-    }
-
-    /// An interface for `vm.add-net` that takes the place of the removed device `id`.
-    pub fn replacing(id: String, slot: Option<u8>, nic: &Nic, vcpus: u32) -> Self {
-        Self { id, pci_device_id: slot, ..Self::added(nic, vcpus) }
     }
 
     fn new(name: impl std::fmt::Display, nic: &Nic, vcpus: u32) -> Self {
@@ -237,6 +269,9 @@ impl Net {
             id: format!("{NET_PREFIX}{name}"),
             num_queues,
             pci_device_id: None,
+            offload_csum: true,
+            offload_tso: true,
+            offload_ufo: true,
         }
     }
 }
@@ -314,13 +349,16 @@ pub fn vm_config(
                 dies_per_package: 1,
                 packages: 1,
             }),
-            nested: spec.extras.limits.no_nested.then_some(false),
+            nested: !spec.extras.limits.no_nested,
         },
         memory: Memory {
             size: spec.memory_mib << 20,
             thp: spec.memory_mib >= THP_FROM_MIB,
             shared: false,
             hotplug_size: headroom.hotplug_bytes(spec.memory_mib),
+            hotplug_method: HotplugMethod::Acpi,
+            mergeable: false,
+            prefault: false,
         },
         payload: Payload {
             kernel: kernel.map(Path::to_owned),

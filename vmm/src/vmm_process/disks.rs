@@ -7,7 +7,7 @@ use holm_model::volume::serial;
 use holm_model::{DiskId, VolumeId};
 use serde::{Deserialize, Serialize};
 
-use super::config::disk_limits;
+use super::config::{disk_limits, is_on};
 use crate::confinement::shared_devices;
 use crate::device_nodes::device_path;
 use crate::hypervisor::{Boot, CD_DRIVES, DiskFormat, LocalVolume, SharedVolume, StartSpec};
@@ -32,10 +32,10 @@ pub struct Disk {
     /// Always sent: an untyped raw disk has its sector-0 writes blocked.
     image_type: String,
     pub id: String,
-    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    #[serde(default)]
     readonly: bool,
     /// Whether the disk is accessed past the host's page cache.
-    #[serde(skip_serializing_if = "std::ops::Not::not", default)]
+    #[serde(default)]
     pub direct: bool,
     /// Serial number by which the guest tells disks apart (`/dev/disk/by-id/virtio-…`).
     #[serde(skip_serializing_if = "Option::is_none", default)]
@@ -44,6 +44,12 @@ pub struct Disk {
     num_queues: Option<u32>,
     #[serde(skip_serializing_if = "Option::is_none", default)]
     rate_limit_group: Option<String>,
+    /// A guest could otherwise name a file of the host in its qcow2 disk.
+    #[serde(default)]
+    backing_files: bool,
+    /// Whether the blocks that the guest discards are freed.
+    #[serde(default = "is_on")]
+    sparse: bool,
 }
 
 impl Disk {
@@ -58,6 +64,8 @@ impl Disk {
             serial: None,
             num_queues: None,
             rate_limit_group: None,
+            backing_files: false,
+            sparse: true,
         }
     }
 

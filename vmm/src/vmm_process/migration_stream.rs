@@ -24,6 +24,7 @@ pub fn send_call(socket: &Path, downtime_ms: u64) -> Call {
         "downtime_ms": downtime_ms.max(1),
         "timeout_s": VMM_TIMEOUT_S,
         "timeout_strategy": "Cancel",
+        "connections": 1,
     });
     Call::SendMigration(body.to_string())
 }

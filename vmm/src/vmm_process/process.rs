@@ -10,9 +10,9 @@ use std::process::{Child, Command};
 use nix::errno::Errno;
 
 use super::lifeline::{self, Lifeline};
-use super::program::check_privileges;
 use crate::confinement::Jail;
 use crate::confinement::script::named_files;
+use crate::program::check_privileges;
 
 /// Cloud Hypervisor needs about 70 descriptors and 5 a vCPU.
 const VMM_OPEN_FILES: u64 = 65536;
@@ -20,6 +20,7 @@ const VMM_OPEN_FILES: u64 = 65536;
 /// Everything that a VMM is started with.
 pub struct Launch<'a> {
     pub binary: &'a Path,
+    pub needs_v53_workarounds: bool,
     /// Listening socket of its API.
     pub api: BorrowedFd<'a>,
     /// The pipe that gets the VMM's events.
@@ -63,7 +64,11 @@ impl Vmm {
             .arg(format!("fd={}", inherited[0]))
             .arg("--event-monitor")
             .arg(format!("fd={}", inherited[1]))
-            .arg("--no-shutdown")
+            .arg(if launch.needs_v53_workarounds {
+                "--no-shutdown"
+            } else {
+                "--guest-shutdown-action=shutdown-vm"
+            })
             // The VMM makes calls that its own filter forbids, to store unread console input and to send shared memory. It can
             // do without them, so they must fail instead of ending it.
             .args(["--seccomp", "errno"])

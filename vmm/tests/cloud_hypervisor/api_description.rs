@@ -44,6 +44,29 @@ with open(here + "/requests", "ab", buffering=0) as requests:
         (api if source is shim else shim).sendall(data)
 "#;
 
+/// The settings that Holm leaves out. A release that adds a default, or changes one of these, needs a decision.
+const HARMLESS_DEFAULTS: &[&str] = &[
+    "background_fetch_pages=true",
+    "deflate_on_oom=false",
+    "hugepages=false",
+    "iommufd=false",
+    "kvm_hint_realtime=false",
+    "local=false",
+    "num_queues=1",
+    "num_queues=2",
+    "preserve_source=false",
+    "pvpanic=false",
+    "queue_size=128",
+    "queue_size=256",
+    "sev_snp=false",
+    r#"socket_type="Stream""#,
+    "vfio_p2p_dma=true",
+    r#"vhost_mode="Client""#,
+    "vhost_user=false",
+    "watchdog=false",
+    "x-cpuid-overrides=[]",
+];
+
 fn description() -> Option<Value> {
     let Some(path) = std::env::var_os("HOLM_VMM_OPENAPI") else {
         skip("API description", "set HOLM_VMM_OPENAPI to the path of cloud-hypervisor.yaml");
@@ -54,10 +77,13 @@ fn description() -> Option<Value> {
     Some(serde_json::to_value(yaml).expect("JSON"))
 }
 
-/// The places in which `value` violates `schema`. Unknown fields count as violations.
+/// The places in which `value` violates `schema`. Unknown and deprecated fields count, and so do other defaults.
 fn violations(api: &Value, schema: &Value, value: &Value, at: &str) -> Vec<String> {
     if let Some(reference) = schema["$ref"].as_str() {
         return violations(api, api.pointer(&reference[1..]).expect(reference), value, at);
+    }
+    if schema["deprecated"] == true {
+        return vec![at.to_owned()];
     }
     let fits = match (schema["type"].as_str(), value) {
         (Some("object"), Value::Object(fields)) => {
@@ -67,7 +93,14 @@ fn violations(api: &Value, schema: &Value, value: &Value, at: &str) -> Vec<Strin
             let wrong = fields.iter().flat_map(|(name, field)| {
                 violations(api, &schema["properties"][name], field, &format!("{at}.{name}"))
             });
-            return missing.chain(wrong).collect();
+            let defaults = schema["properties"].as_object().into_iter().flatten();
+            let defaults = defaults.filter_map(|(name, it)| {
+                Some(format!("{name}={}", it.get("default").filter(|_| !fields.contains_key(name))?))
+            });
+            let relied_on = defaults
+                .filter(|it| !HARMLESS_DEFAULTS.contains(&it.as_str()))
+                .map(|it| format!("{at}.{it}"));
+            return missing.chain(wrong).chain(relied_on).collect();
         }
         (Some("array"), Value::Array(items)) => {
             return items.iter().flat_map(|item| violations(api, &schema["items"], item, at)).collect();
@@ -117,6 +150,8 @@ fn unknown_missing_and_mistyped_fields_are_violations() {
         "payload": {},
     });
     let mut found = check(&api, "PUT", "vm.create", Some(&config));
+    assert!(found.contains(&"vm.create.cpus.nested=false".to_owned()), "{found:?}");
+    found.retain(|it| !it.contains('='));
     found.sort();
     let places = ["balloon.size", "cpus.boot_vcpus", "cpus.max_vcpus", "disks.image_type", "disks.num_queue"];
     assert_eq!(found, places.map(|place| format!("vm.create.{place}")));
@@ -196,7 +231,7 @@ async fn migration_requests_conform_to_the_description() {
 #[tokio::test]
 async fn configuration_with_every_option_conforms_to_the_description() {
     let Some(api) = description() else { return };
-    let exits = "#!/bin/sh\necho cloud-hypervisor v53.0\n";
+    let exits = "#!/bin/sh\necho cloud-hypervisor v55.0-stand-in\n";
     let Some(rig) = Rig::fake("every option of the VMM", exits).await else { return };
     let mac = "52:54:00:00:00:07".to_owned();
     let spec = StartSpec {
@@ -223,4 +258,5 @@ async fn configuration_with_every_option_conforms_to_the_description() {
     let config = &serde_json::from_slice::<Value>(&run).expect("JSON")["vm_config"];
     assert_eq!(check(&api, "PUT", "vm.create", Some(config)), [""; 0]);
     assert_eq!((&config["cpus"]["kvm_hyperv"], &config["net"][0]["num_queues"]), (&json!(true), &json!(4)));
+    assert_eq!((&config["cpus"]["nested"], &config["net"][0]["offload_tso"]), (&json!(true), &json!(true)));
 }

@@ -421,6 +421,7 @@ fn settings(root: &Path) -> Settings {
         run_dir: root.join("run"),
         shim: ShimCommand { exe: env!("CARGO_BIN_EXE_holm-vmm-shim").into(), args: Vec::new() },
         vmm_binary: None,
+        proof_file: None,
         firmware: None,
         screen_rom: None,
         vmm_users: None,

@@ -93,8 +93,9 @@ impl Host {
         command.current_dir(&self.dir).stdin(Stdio::null()).env_clear().env("PATH", path);
         command.env("HOLM_INSTALL_ROOT", &self.dir).env("HOLMD_SUPERVISED", "true");
         command.env("HOLMD_DATA_DIR", self.path("data")).env("HOLMD_RUN_DIR", self.path("run/holm"));
+        let has_hypervisor = self.path("bin/cloud-hypervisor").exists();
         command
-            .env("HOLMD_HYPERVISOR", "simulated")
+            .env("HOLMD_HYPERVISOR", if has_hypervisor { "cloud-hypervisor" } else { "simulated" })
             .env("HOLMD_NETWORKS", "false")
             .env("HOLMD_SIMULATE_DISKS", "true");
         command

@@ -66,6 +66,12 @@ fn refuses_contents(site: &Site, publisher: &Publisher) {
         &["`holm --version` ended with exit status: 7", "No node was changed"],
     );
 
+    publisher.release("9.4.0");
+    publisher.run("cp holm-9.3.0/holm holm-9.4.0/holmd-shim");
+    publisher.run("tar --zstd -cf 9.4.0.tar.zst holm-9.4.0");
+    publisher.sign("9.4.0.tar.zst");
+    site.refuses(&upgrade_to("9.4.0"), &["`holmd-shim --version` ended with exit status: 7"]);
+
     publisher.run("tar --zstd --absolute-names -cf outside.tar.zst holm-9.2.0 holm-9.2.0/../owner.pub");
     publisher.sign("outside.tar.zst");
     site.refuses(&upgrade_to("outside"), &["holm-9.2.0/../owner.pub", "outside its folder"]);

@@ -62,7 +62,7 @@ use self::vmm::Vmm;
 fn main() -> io::Result<()> {
     let args: Vec<String> = std::env::args().collect();
     if args.iter().any(|arg| arg == "--version") {
-        println!("cloud-hypervisor v53.0.0-stand-in");
+        println!("cloud-hypervisor v55.0.0-stand-in");
         return Ok(());
     }
     let (Some(api), Some(events)) = (descriptor(&args, "--api-socket"), descriptor(&args, "--event-monitor"))

@@ -59,6 +59,10 @@ impl Vmm {
         }
         match name {
             "vm.info" => return Ok(machine.info()),
+            // A script that pretends an earlier release makes the shim choose this option.
+            "vmm.ping" if std::env::args().any(|arg| arg == "--no-shutdown") => {
+                return Ok(serde_json::json!({"build_version": "v53.0.0-stand-in"}));
+            }
             _ if machine.sending_since.is_some() => bail!(MIGRATING),
             "vm.create" => machine.config = body,
             "vm.boot" => machine.boot()?,

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use holm_model::image::ImageKind;
 use holm_model::vm::Vm;
-use holm_model::{Epoch, VmId, limits};
+use holm_model::{Epoch, VmId, hypervisor_versions, limits};
 use holm_node_base::app::networks::Interfaces;
 use holm_node_base::app::transfers::{Channel, IncomingLink};
 use holm_node_base::app::{App, Shared};
@@ -16,6 +16,7 @@ use holm_vmm::hypervisor::{Observation, StartSpec};
 use holm_vmm::lease::Lease;
 use holm_vmm::storage::Placement;
 use holm_vmm::transfer;
+use holm_wording::Worded;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -138,6 +139,10 @@ async fn receiver(app: &App, vm: VmId, epoch: Epoch, request: Request) -> Result
     let published = app.raft.state();
     let state = &published.state;
     let (record, reserved) = reservation::find(state, vm, epoch).ok_or("the reservation has ended")?;
+    // A leader and a source of 0.7.0 do not know this fault.
+    if let Some(fault) = hypervisor_versions::live_obstacle(state, record) {
+        return Err(format!("{}. Use --cold", fault.worded()));
+    }
     let record = Vm { claim: Some(reserved.clone()), ..record.clone() };
     let Interfaces { nics, .. } =
         app.networks.ensure(state.ports_of(vm), vm, request.has_multi_queue_nics).await?;

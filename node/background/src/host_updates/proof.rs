@@ -10,7 +10,6 @@ use holm_model::node::HypervisorKind;
 use holm_model::rolling_reboot::{RebootResult, RollingReboot};
 use holm_model::{State, codes};
 use holm_node_base::consensus::propose::PROPOSE_TIMEOUT;
-use holm_node_base::host::hypervisor::shim_command;
 use holm_node_base::host::release;
 use holm_updates::attempt::{Cause, Failure};
 use holm_updates::steps::{Baseline, Record};
@@ -138,7 +137,7 @@ impl Proof<'_> {
             }
         }
         for attempt in (1..=GUEST_ATTEMPTS).filter(|_| self.before.runs_guests) {
-            let mut check = Command::new(shim_command().map_err(|error| error.to_string())?.exe);
+            let mut check = Command::new(std::env::current_exe().map_err(|error| error.to_string())?);
             check
                 .args([
                     "check-release",

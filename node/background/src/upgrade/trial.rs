@@ -84,7 +84,8 @@ async fn renew(
                         .map(|it| format!("holmd {} {it}", trial.release))
                         .unwrap_or_default());
                 }
-                (UpgradePhase::Committing, NodeStage::Passed) => match commit(installation, trial).await {
+                (UpgradePhase::Committing, NodeStage::Passed) => match commit(app, installation, trial).await
+                {
                     Ok(()) => return Ok(()),
                     Err(error) => problem = Some(format!("could not be made permanent ({error})")),
                 },
@@ -127,9 +128,11 @@ async fn await_lease(app: &App, run: &Upgrade) {
     }
 }
 
-async fn commit(installation: &Installation, trial: &Trial) -> Result<(), String> {
+async fn commit(app: &App, installation: &Installation, trial: &Trial) -> Result<(), String> {
+    let can_use_hypervisor = app.hypervisor.selection().await.is_none_or(|it| it.obstacle.is_none());
     let (installation, release) = (installation.clone(), trial.release.clone());
-    let committed = spawn_blocking(move || installation.commit(&release, &launch::packaged())).await;
+    let committed =
+        spawn_blocking(move || installation.commit(&release, &launch::packaged(), can_use_hypervisor)).await;
     committed.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
     holm_raft::hold_version(None);
     Ok(())

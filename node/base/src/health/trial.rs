@@ -1,7 +1,7 @@
 //! A new condition fails the trial of a release, a rolling reboot and a rollout, also under a leader or a top of the previous release.
 //! A release that detects more old faults must still pass, so it reports them when the comparison has ended.
 
-use holm_model::alert::Subject;
+use holm_model::alert::{AlertKind, Subject};
 use holm_model::condition::{
     DISK_FAILING, DISK_WORN, KVM_MISSING, RIVAL_RECOVERY, TEST_GUEST_FAILED, problem_kind,
 };
@@ -49,6 +49,10 @@ pub fn defer_during_trial(report: &mut NodeReport, state: &State, me: NodeId) {
 
 /// Turns a problem that no rollout can have caused into a warning, for the top's comparison of a cell with its earlier state.
 pub fn excuse_for_rollout(problem: &mut Problem, state: &State) {
+    // The guest has had its hypervisor before, but 0.7.0 did not report that.
+    if problem.kind == AlertKind::VmHypervisorFaulty {
+        problem.severity = Severity::Warning;
+    }
     let Subject::Node(id) = problem.subject else { return };
     let Some(node) = state.nodes.get(&id) else { return };
     let before = state.upgrade.as_ref().and_then(|run| run.nodes.get(&id)?.before.as_ref());

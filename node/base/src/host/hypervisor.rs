@@ -5,6 +5,7 @@
 //! fall back to the simulated driver.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,10 @@ use holm_model::node::HypervisorKind;
 use holm_model::version::Feature;
 use holm_model::{NodeId, State, hypervisors};
 use holm_raft::{Handle, cadence};
-use holm_vmm::cloud_hypervisor::{CloudHypervisor, Settings, ShimCommand, detect, may_have_run_guests};
+use holm_release::{Installation, archive, launch};
+use holm_vmm::cloud_hypervisor::{
+    CloudHypervisor, Folders, Settings, ShimCommand, detect, may_have_run_guests,
+};
 use holm_vmm::hypervisor::Hypervisor;
 use holm_vmm::simulated::Simulated;
 use holm_vmm::{confinement, durable};
@@ -23,6 +27,8 @@ use crate::health::compares_hosts;
 
 /// The file in the data directory that records that the node has used the real driver.
 pub const MARKER: &str = "real-hypervisor";
+/// The file in the data directory that names the hypervisor that has booted the test guest.
+pub const PROOF: &str = "proven-hypervisor";
 /// How long a new node waits for the cluster state, which shows whether it is a witness.
 const STATE_PATIENCE: Duration = Duration::from_secs(3);
 /// How often a node that simulates checks whether it still may.
@@ -133,11 +139,17 @@ fn real(config: &Config, data_dir: &Path) -> Result<Arc<dyn Hypervisor>> {
         tracing::warn!(%error, "cannot keep the users of VMs out of the directories of other VMs");
     }
     holm_vmm::background::enable();
+    let shim = shim_command()?;
+    if !shim.args.is_empty() {
+        let missing = shim.exe.with_file_name(archive::SHIM);
+        tracing::warn!(path = %missing.display(), "the shim is missing, damaged or of another build, so failover VMs lock all of holmd in memory");
+    }
     Ok(Arc::new(CloudHypervisor::new(Settings {
         vm_dir: vm_dir(data_dir),
         run_dir: config.run_dir.clone(),
-        shim: shim_command()?,
+        shim,
         vmm_binary: config.hypervisor.binary.clone(),
+        proof_file: Some(data_dir.join(PROOF)),
         firmware: config.hypervisor.firmware.clone(),
         screen_rom: config.hypervisor.screen_rom.clone(),
         vmm_users,
@@ -157,8 +169,23 @@ pub fn close_files(data_dir: &Path) {
     }
 }
 
-/// The command that starts a shim: this very binary, since daemon and shim are one program.
+/// The command that starts a shim. Without `holmd-shim` of the same build beside it, this program is the shim.
 pub fn shim_command() -> Result<ShimCommand> {
     let exe = std::env::current_exe().context("cannot find the path of this program")?;
-    Ok(ShimCommand { exe, args: vec!["shim".into()] })
+    let shim = exe.with_file_name(archive::SHIM);
+    let expected = format!("{} {}\n", archive::SHIM, launch::own_build());
+    Ok(match Command::new(&shim).arg("--version").output().is_ok_and(|it| it.stdout == expected.as_bytes()) {
+        true => ShimCommand { exe: shim, args: Vec::new() },
+        false => ShimCommand { exe, args: vec!["shim".into()] },
+    })
+}
+
+/// The folders with the hypervisors of this release, of the host's package and of earlier archives.
+pub fn folders() -> Folders {
+    let installation = Installation::any();
+    let own = launch::executed_release().map(|it| installation.file(&it, archive::HYPERVISOR_DIR));
+    // A tarball can have any prefix.
+    let prefix = std::env::current_exe().ok().and_then(|exe| Some(exe.parent()?.parent()?.to_owned()));
+    let packaged = prefix.map(|it| it.join(archive::PACKAGED_HYPERVISOR_DIR));
+    Folders { own, others: packaged.into_iter().chain(installation.hypervisor_folders()).collect() }
 }

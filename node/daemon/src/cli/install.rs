@@ -72,7 +72,7 @@ impl Node {
 /// The files to install as the hypervisor and its firmware.
 #[derive(Debug, Default, Args)]
 pub struct HypervisorRelease {
-    /// Release of Cloud Hypervisor to install, such as v53.0 [default: that of the cluster for `join`, otherwise the tested one].
+    /// Release of Cloud Hypervisor to install, such as v55.0 [default: that of the cluster for `join`, otherwise the tested one].
     #[arg(long, env = "HOLMD_HYPERVISOR_RELEASE", value_name = "TAG", value_parser = release_tag)]
     pub hypervisor_release: Option<String>,
     /// SHA-256 that Cloud Hypervisor must have, instead of the checksums that Holm or the cluster has.
@@ -188,6 +188,9 @@ pub struct InstallHypervisor {
     /// Put Cloud Hypervisor and its firmware into this directory, unless the host has them. This needs no root.
     #[arg(long, hide = true, value_name = "DIR", conflicts_with = "only_screen_rom")]
     pub into: Option<PathBuf>,
+    /// With --into, also fetch the files that the host has. The build of a release needs this.
+    #[arg(long, hide = true, requires = "into")]
+    pub with_all: bool,
     #[command(flatten)]
     pub release: HypervisorRelease,
 }

@@ -36,7 +36,7 @@ pub fn release_tag(text: &str) -> Result<String, String> {
     let (major, minor) = numbers.split_once('.').unwrap_or((numbers, "0"));
     match (major.parse::<u32>(), minor.parse::<u32>()) {
         (Ok(major), Ok(minor)) => Ok(format!("v{major}.{minor}")),
-        _ => Err(format!("`{text}` is not a release of Cloud Hypervisor. Use a tag such as v53.0")),
+        _ => Err(format!("`{text}` is not a release of Cloud Hypervisor. Use a tag such as v55.0")),
     }
 }
 

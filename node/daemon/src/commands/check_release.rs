@@ -6,16 +6,16 @@ use anyhow::{Context, Result, anyhow, ensure};
 use holm_model::version::CLUSTER_VERSION;
 use holm_node_agent::guest_test;
 use holm_node_base::config::{Config, HypervisorConfig};
-use holm_node_base::host::hypervisor::{shim_command, vmm_users};
+use holm_node_base::host::hypervisor::{folders, shim_command, vmm_users};
 use holm_release::{Installation, archive, launch};
 use holm_vmm::cloud_hypervisor::boot_test::{BootTest, Payload};
-use holm_vmm::cloud_hypervisor::{detect, firmware, program_outside_releases};
+use holm_vmm::cloud_hypervisor::{Folders, PROGRAM_FILE, Selector, check_kvm, find_program, firmware};
 
 use crate::cli::CheckRelease;
 
 pub fn run(args: &CheckRelease) -> Result<()> {
     check_cluster_version(args.cluster_version)?;
-    check_cli()?;
+    check_programs()?;
     let config = Config::read(&args.data_dir)?;
     // The running daemon has passed the check of an open cluster, perhaps with an option.
     config.check(true)?;
@@ -26,11 +26,17 @@ pub fn run(args: &CheckRelease) -> Result<()> {
 }
 
 /// The host's `holm` will execute that of this release, so a broken one would also prevent a downgrade.
-pub fn check_cli() -> Result<()> {
+/// The daemon would work without a broken shim, so no trial would notice that.
+pub fn check_programs() -> Result<()> {
     let Some(release) = launch::executed_release() else { return Ok(()) };
-    let mut cli = launch::command(&Installation::any(), &release, archive::CLI, &launch::packaged());
-    let status = cli.arg("--version").output().context("its `holm` cannot be executed")?.status;
-    ensure!(status.success(), "its `holm --version` ended with {status}");
+    let installation = Installation::any();
+    let shim = Some(archive::SHIM).filter(|name| installation.file(&release, name).exists());
+    for name in [archive::CLI].into_iter().chain(shim) {
+        let mut program = launch::command(&installation, &release, name, &launch::packaged());
+        let output = program.arg("--version").output();
+        let status = output.with_context(|| format!("its `{name}` cannot be executed"))?.status;
+        ensure!(status.success(), "its `{name} --version` ended with {status}");
+    }
     Ok(())
 }
 
@@ -47,16 +53,22 @@ pub fn check_cluster_version(version: u32) -> Result<()> {
 pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older: bool) -> Result<String> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let config = node.cloned().unwrap_or_default();
-    let present = runtime.block_on(detect(config.binary.as_deref()));
-    let (future_program, future_firmware) = future_files(&config)?;
-    let program = match future_program {
-        Some(path) => runtime.block_on(detect(Some(&path))),
-        None => present.clone(),
+    let (before, mut after) = (Folders { own: None, ..folders() }, future_folders()?);
+    // Only an old kernel is a reason to go without the release's hypervisor. A damaged one fails the release.
+    let own = after
+        .own
+        .as_ref()
+        .map(|it| it.join(PROGRAM_FILE))
+        .filter(|it| it.is_file() && config.binary.is_none());
+    own.iter().try_for_each(|it| runtime.block_on(find_program(it)).map(drop)).map_err(|why| anyhow!(why))?;
+    let choose = |folders: &Folders| {
+        let selector = Selector::new(config.binary.as_deref(), folders.clone());
+        runtime.block_on(selector.current()).and_then(|it| check_kvm(it.program))
     };
-    let (program, present) = (program.map_err(|why| anyhow!(why))?, present.ok());
+    let (program, present) = (choose(&after).map_err(|why| anyhow!(why))?, choose(&before).ok());
     if let Some(present) = &present {
         ensure!(
-            allows_older || !program.is_older_than(present),
+            allows_older || program.numbers() >= present.numbers(),
             "its Cloud Hypervisor {} is older than the host's {}, so running guests could not migrate. To install it anyway, \
              add --allow-downgrade",
             program.version,
@@ -74,8 +86,11 @@ pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older
     };
     boot(&program.path, Payload::Kernel, vmm_users)?;
 
-    let before = firmware::find(config.firmware.as_deref()).ok();
-    let Some(after) = future_firmware else {
+    if own.as_ref() == Some(&program.path) {
+        after.others.retain(|it| *it != link());
+    }
+    let before = firmware::find_with(config.firmware.as_deref(), &before).ok();
+    let Some(after) = config.firmware.clone().or_else(|| firmware::find_with(None, &after).ok()) else {
         ensure!(
             allows_older || before.is_none(),
             "it has a hypervisor but no CLOUDHV.fd, so the host would lose its firmware. To install it anyway, add --allow-downgrade"
@@ -99,39 +114,24 @@ pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older
     Ok(program.version)
 }
 
-/// The hypervisor, if this release changes it, and the firmware. A release replaces both together, also when it returns to earlier ones.
-fn future_files(config: &HypervisorConfig) -> Result<(Option<PathBuf>, Option<PathBuf>)> {
-    let installation = Installation::any();
-    let source = match launch::executed_release() {
-        Some(release)
-            if own_file(archive::HYPERVISOR).is_some()
-                || installation.needs_earlier_hypervisor(&release)? =>
-        {
-            installation.source_for(&release)?
-        }
-        _ => {
-            let given = config.firmware.clone().or_else(|| own_file(archive::FIRMWARE));
-            return Ok((None, given.or_else(|| firmware::find(None).ok())));
-        }
-    };
-    let file = |name: &str| Some(installation.file(source.as_deref()?, name)).filter(|path| path.is_file());
-    let program =
-        config.binary.clone().or_else(|| file(archive::HYPERVISOR)).or_else(program_outside_releases);
-    ensure!(
-        program.is_some(),
-        "it needs the host's own Cloud Hypervisor, which is not on PATH. Install one, or use an archive that has one"
-    );
-    Ok((
-        program,
-        config.firmware.clone().or_else(|| file(archive::FIRMWARE)).or_else(firmware::outside_releases),
-    ))
+fn link() -> PathBuf {
+    Installation::any().dir().join(archive::HYPERVISOR_DIR)
+}
+
+/// The folders of this release once it is permanent. A release without a hypervisor can return to an earlier one.
+fn future_folders() -> Result<Folders> {
+    let (installation, mut folders) = (Installation::any(), folders());
+    if let Some(release) = launch::executed_release()
+        && installation.needs_earlier_hypervisor(&release)?
+    {
+        let source =
+            installation.source_for(&release)?.map(|it| installation.file(&it, archive::HYPERVISOR_DIR));
+        folders.others.retain(|it| *it != link());
+        folders.others.extend(source);
+    }
+    Ok(folders)
 }
 
 fn has_same_bytes(one: &Path, other: &Path) -> bool {
     matches!((std::fs::read(one), std::fs::read(other)), (Ok(one), Ok(other)) if one == other)
-}
-
-/// A file of this release.
-pub fn own_file(name: &str) -> Option<PathBuf> {
-    Some(Installation::any().file(&launch::executed_release()?, name)).filter(|path| path.is_file())
 }

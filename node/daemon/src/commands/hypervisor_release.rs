@@ -1,12 +1,16 @@
 //! Chooses the release of Cloud Hypervisor and of its firmware, and the checksums that their files must have.
 
+use holm_model::hypervisor_versions::can_lose_data;
 use holm_model::node::version_number;
 use holm_raft::ClusterHypervisor;
 
 use crate::cli::HypervisorRelease;
 
 /// The release against which the tests with real guests run, and the SHA-256 of its `cloud-hypervisor-static`.
-const TESTED: (&str, &str) = ("v53.0", "448af3d4e59b22c2987f7df94c213ad40fb53a10d437e42b5ee6c4fce7c29ecc");
+const TESTED: (&str, &str) = ("v55.0", "ce7133bf535ed5a4e2a63ea1f26025445a5b1241f73ddfb81ff2fbcb2e803a59");
+/// A host with a kernel before Linux 6.8 can request this release by name.
+const FOR_OLD_KERNELS: (&str, &str) =
+    ("v53.0", "448af3d4e59b22c2987f7df94c213ad40fb53a10d437e42b5ee6c4fce7c29ecc");
 /// The firmware that the tests of that release use, and the SHA-256 of its `CLOUDHV.fd`.
 const FIRMWARE: (&str, &str) =
     ("ch-1e1b96f126", "9fb511fc0dd423d90a79615a90a8ace9b9e078b4a115ea2c459e0ac2f4e60218");
@@ -28,9 +32,10 @@ pub fn tag_of(version: &str) -> String {
 }
 
 pub fn program(options: &HypervisorRelease, cluster: Option<&ClusterHypervisor>) -> Wanted {
-    let of_cluster = cluster.map(|cluster| tag_of(&cluster.version));
+    let of_cluster = cluster.filter(|it| !can_lose_data(&it.version)).map(|it| tag_of(&it.version));
     let tag = options.hypervisor_release.clone().or(of_cluster).unwrap_or_else(|| TESTED.0.to_owned());
-    let tested = (tag == TESTED.0).then(|| TESTED.1.to_owned());
+    let tested =
+        [TESTED, FOR_OLD_KERNELS].into_iter().find(|(known, _)| *known == tag).map(|(_, it)| it.to_owned());
     let of_nodes = cluster
         .filter(|cluster| tag_of(&cluster.version) == tag)
         .into_iter()
@@ -71,15 +76,17 @@ mod tests {
                 wanted.checksums.iter().map(|it| &it[..2]).collect::<Vec<_>>().join(" ")
             )
         };
-        let (later, built) = (cluster("v54.1.0"), cluster("v53.0-246-gae44c2971"));
-        assert_eq!(chosen(None), "v53.0 44");
-        assert_eq!(chosen(Some(&later)), "v54.1 ff");
-        assert_eq!(chosen(Some(&built)), "v53.0 44 ff");
+        let (later, built) = (cluster("v56.1.0"), cluster("v55.0-246-gae44c2971"));
+        let faulty = cluster("v53.0");
+        assert_eq!(chosen(None), "v55.0 ce");
+        assert_eq!(chosen(Some(&faulty)), "v55.0 ce", "a release that can lose data is not spread");
+        assert_eq!(chosen(Some(&later)), "v56.1 ff");
+        assert_eq!(chosen(Some(&built)), "v55.0 ce ff");
     }
 
     #[test]
     fn checksum_of_another_release_is_not_used() {
-        let options = HypervisorRelease { hypervisor_release: Some("v55.0".into()), ..Default::default() };
+        let options = HypervisorRelease { hypervisor_release: Some("v56.0".into()), ..Default::default() };
         assert_eq!(program(&options, Some(&cluster("v54.0"))).checksums, [""; 0]);
         let options = HypervisorRelease { hypervisor_sha256: Some("aa".into()), ..Default::default() };
         assert_eq!(program(&options, Some(&cluster("v54.0"))).checksums, ["aa"]);

@@ -7,9 +7,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, anyhow, ensure};
+use holm_model::hypervisor_versions::can_lose_data;
 use holm_node_base::config::HypervisorConfig;
 use holm_raft::ClusterHypervisor;
-use holm_vmm::cloud_hypervisor::{RELEASE_DIR, file_sha256, find_program, firmware};
+use holm_vmm::cloud_hypervisor::{
+    Binary, Folders, PROGRAM_FILE, Selector, file_sha256, find_program, firmware,
+};
+use holm_vmm::host::kernel_release;
 
 use super::download::download;
 use super::hypervisor_release::{self, Wanted, tag_of};
@@ -63,11 +67,6 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
             from => screen_rom::install(from),
         };
     }
-    ensure!(
-        args.release.hypervisor_release.is_none() || !Path::new(RELEASE_DIR).is_dir(),
-        "--hypervisor-release would have no effect, because Holm prefers the hypervisor of its own release. To use another one, run \
-         `rm {RELEASE_DIR}`, and then run this command again"
-    );
     if install_missing(args.from.as_deref(), &args.release, None)? {
         print("If holmd is running, run `systemctl restart holmd` so that it uses Cloud Hypervisor.");
     }
@@ -77,8 +76,16 @@ pub fn run(args: &InstallHypervisor) -> Result<()> {
 /// The test guest needs no firmware, so the program comes first.
 fn install_into(dir: &Path, args: &InstallHypervisor) -> Result<()> {
     let wanted = [
-        (PROGRAM, hypervisor_release::program(&args.release, None), version_of(None).is_ok()),
-        (FIRMWARE, hypervisor_release::firmware(&args.release), firmware::find(None).is_ok()),
+        (
+            PROGRAM,
+            hypervisor_release::program(&args.release, None),
+            !args.with_all && chosen_program().is_ok_and(|it| !can_lose_data(&it.version)),
+        ),
+        (
+            FIRMWARE,
+            hypervisor_release::firmware(&args.release),
+            !args.with_all && firmware::find(None).is_ok(),
+        ),
     ];
     for (file, wanted, is_on_host) in wanted {
         if !is_on_host && !file.path_in(dir).is_file() {
@@ -102,6 +109,14 @@ pub fn install_missing(
     cluster: Option<&ClusterHypervisor>,
 ) -> Result<bool> {
     let is_program_new = install_required(from, options, cluster)?;
+    match chosen_program() {
+        Err(why) => print(&format!("Warning: this host cannot start VMs yet: {why}.")),
+        Ok(chosen) if is_program_new && chosen.path != Path::new(PROGRAM.target) => print(&format!(
+            "Warning: Holm prefers {}. To use the new program, set `hypervisor.binary` in holmd.toml.",
+            chosen.path.display()
+        )),
+        Ok(_) => {}
+    }
     // A node works without screens, and a directory that was prepared for an earlier release has no ROM.
     if holm_vmm::option_rom::IS_SUPPORTED
         && let Err(error) = screen_rom::install_missing(from)
@@ -126,10 +141,31 @@ fn install_required(
             .install(from, &hypervisor_release::firmware(options))
             .context("neither Cloud Hypervisor nor its firmware was installed")?,
     }
-    if let Some(path) =
-        [PROGRAM.target, PACKAGED_PROGRAM].map(Path::new).into_iter().find(|path| path.is_file())
+    let of_release =
+        Folders::of_process().files(PROGRAM_FILE).next().filter(|_| options.hypervisor_release.is_none());
+    let installed = of_release.into_iter().chain([PROGRAM.target, PACKAGED_PROGRAM].map(PathBuf::from));
+    let is_current = |path: &PathBuf| version(path).is_ok_and(|it| !can_lose_data(&it));
+    let installed = Vec::from_iter(installed.filter(|path| path.is_file()));
+    if let Some(path) = installed
+        .iter()
+        .find(|it| options.hypervisor_release.is_none() && is_current(it))
+        .or(installed.first())
     {
         match version(path) {
+            // The host's only program must not give way to one that its kernel cannot run.
+            Ok(version) if options.hypervisor_release.is_none() && can_lose_data(&version) => {
+                let tested = Binary { path: PROGRAM.target.into(), version: wanted.tag.clone() };
+                if let Some(obstacle) = tested.kernel_obstacle(&kernel_release()) {
+                    print(&format!(
+                        "Warning: the host keeps Cloud Hypervisor {version}, which can lose data. {obstacle}."
+                    ));
+                    return Ok(false);
+                }
+                print(&format!(
+                    "Installing Cloud Hypervisor {} in place of {version}, which can lose data.",
+                    wanted.tag
+                ));
+            }
             Ok(version) if options.hypervisor_release.is_some() && tag_of(&version) != wanted.tag => {
                 print(&format!("Installing Cloud Hypervisor {} in place of {version}.", wanted.tag));
             }
@@ -266,13 +302,20 @@ impl ReleaseFile {
 
 /// The version of the program at `path`, if Holm can use it.
 fn version(path: &Path) -> Result<String> {
-    version_of(Some(path))
+    block_on(find_program(path)).map(|program| program.version)
 }
 
-/// Without a path, it is the program that the daemon would find.
-fn version_of(path: Option<&Path>) -> Result<String> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(find_program(path)).map(|program| program.version).map_err(|reason| anyhow!(reason))
+/// The program that the daemon would prefer.
+fn chosen_program() -> Result<Binary> {
+    block_on(Selector::new(None, Folders::of_process()).current()).map(|it| it.program)
+}
+
+fn block_on<T>(work: impl Future<Output = Result<T, String>>) -> Result<T> {
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?
+        .block_on(work)
+        .map_err(|reason| anyhow!(reason))
 }
 
 fn validate_firmware(path: &Path) -> Result<()> {

@@ -87,6 +87,7 @@ pub fn run(args: &Reset) -> Result<()> {
         }
         for file in [
             hypervisor::MARKER,
+            hypervisor::PROOF,
             holm_node_agent::guest_test::FILE,
             crate::address::FILE,
             crate::line::files::ENDPOINT,

@@ -81,7 +81,6 @@ pub fn start(
             pci: config.pci.clone(),
         },
         firmware: config.hypervisor.firmware.clone(),
-        binary: config.hypervisor.binary.clone(),
         guest_failure: guest_test.failure.subscribe(),
         expects_real_guests: expects_real_guests(config),
         cpu: Cpu::read(),

@@ -69,7 +69,11 @@ pub fn node(
         taints: node.taints.iter().map(taint).collect(),
         traits: node.traits.iter().cloned().collect(),
         reported_traits: report.into_iter().flat_map(|report| report.traits.iter().cloned()).collect(),
-        capabilities: report.map(|report| report.capabilities.clone()).unwrap_or_default(),
+        capabilities: report
+            .iter()
+            .flat_map(|report| report.capabilities.clone())
+            .filter(|(name, _)| !name.starts_with(model::hypervisor_versions::OF_GUEST))
+            .collect(),
         dedicated_cpus: report.map(|report| report.offer.cpus.clone()).unwrap_or_default(),
         pci_devices: pci_devices(state, node),
         load: match loads.get(&node.id) {

@@ -44,7 +44,12 @@ pub fn vm(state: &State, project: &Project, vm: &model::vm::Vm) -> api::Vm {
         node: vm.claim.as_ref().map(|claim| node_name(state, claim.node)),
         node_id: vm.claim.as_ref().map(|claim| claim.node.0),
         node_up: node.map(|node| node.up),
-        hypervisor: report.map(|report| hypervisor(&report.hypervisor)),
+        hypervisor: report.map(|report| match model::hypervisor_versions::of_guest(state, vm) {
+            Some((_, version)) => {
+                api::Hypervisor { version: version.to_owned(), ..hypervisor(&report.hypervisor) }
+            }
+            None => hypervisor(&report.hypervisor),
+        }),
         epoch: epoch.map(|epoch| epoch.0.0),
         disk_epoch: vm.disk_epoch().filter(|first| Some(*first) != epoch).map(|first| first.0.0),
         flavor: api::vm::VmFlavor {

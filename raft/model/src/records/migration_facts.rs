@@ -11,8 +11,6 @@ use crate::values::id::NetworkId;
 
 /// The capability with the width of the physical addresses that a node gives to a guest at its boot.
 pub const ADDRESS_BITS: &str = "guest_address_bits";
-/// The capability that is `no` if the node's KVM cannot save the nested state of a vCPU. Cloud Hypervisor then cannot send a guest.
-pub const NESTED_STATE: &str = "kvm_nested_state";
 
 /// A part of a node's report since cluster version 6.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -136,13 +134,6 @@ impl Node {
     /// None for a simulated node, and for a node of a release before 0.4.0.
     pub fn address_bits(&self) -> Option<u8> {
         self.report.as_ref()?.capabilities.get(ADDRESS_BITS)?.parse().ok()
-    }
-
-    pub fn lacks_nested_state(&self) -> bool {
-        self.report
-            .as_ref()
-            .and_then(|report| report.capabilities.get(NESTED_STATE))
-            .is_some_and(|has| has == "no")
     }
 }
 

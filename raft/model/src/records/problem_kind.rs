@@ -121,4 +121,7 @@ kinds! {
     NetworkNotIsolated: "network-not-isolated", Warning, "access", SafeNetworks;
     NetworkUnencrypted: "network-unencrypted", Warning, "access", SafeNetworks;
     ClusterOpen: "cluster-open", Critical, "access", HostDefaults;
+    VmHypervisorFaulty: "vm-hypervisor-faulty", Critical, "vms", ReleaseParts;
+    HypervisorOutdated: "hypervisor-outdated", Warning, "versions", ReleaseParts;
+    ReleaseIncomplete: "release-incomplete", Warning, "versions", ReleaseParts;
 }

@@ -27,6 +27,8 @@ pub const RELEASE: &str = "release";
 pub const OBSTACLE: &str = "release_obstacle";
 /// The capability with the release from which the host has fallen back, because it kept crashing.
 pub const ABANDONED: &str = "release_abandoned";
+/// The capability of a host that lacks files or packages of its release. Its value is the cause and the next step.
+pub const INCOMPLETE: &str = "release_incomplete";
 /// The capability that is present while the host has updates that need a reboot.
 pub const REBOOT_PENDING: &str = "reboot_pending";
 /// The reason of a freeze that an upgrade began. An upgrade ends no other freeze.

@@ -6,6 +6,7 @@ mod networks;
 mod nodes;
 mod readiness;
 mod recovery;
+mod releases;
 mod rollouts;
 mod trash;
 mod updates;
@@ -101,6 +102,9 @@ fn rules(kind: AlertKind) -> &'static [Rule] {
         Kind::CellAhead => &[Rule::Listed(rollouts::ahead)],
         Kind::PowerAtRisk => &[Rule::Cluster(power_setup::risks)],
         Kind::UpgradeFailed => &[Rule::Cluster(failed_upgrade)],
+        Kind::VmHypervisorFaulty => &[Rule::Vm(releases::faulty_guest)],
+        Kind::HypervisorOutdated => &[Rule::Node(releases::outdated_hypervisor)],
+        Kind::ReleaseIncomplete => &[Rule::Node(releases::incomplete)],
         Kind::HostUpdateFailed => &[Rule::Node(updates::failed)],
         Kind::SecurityUpdatesDue => &[Rule::Node(updates::due)],
         Kind::UpdatesUnknown => &[Rule::Node(updates::unknown)],

@@ -160,4 +160,5 @@ features! {
     CompleteRollouts = 11, // A rollout succeeds only when every cell has carried it out, or was skipped.
     SharedImages = 11, // An image of any project can be shared, and a copy of it is not. Cells learn when that ends.
     SafeNetworks = 11, // A `nat` network is isolated, and is encrypted whenever the cluster is closed. Nodes report all their addresses.
+    ReleaseParts = 11, // Alerts report a hypervisor that can lose data, and a host that lacks a part of its release.
 }

@@ -2,8 +2,9 @@
 //! because the destination's VMM checks the guest again before the hand-over.
 
 use holm_model::fitness::lost_network;
+use holm_model::hypervisor_versions::{self, release_of};
 use holm_model::migration_facts::missing_cpu_features;
-use holm_model::node::{HypervisorKind, Node, version_number};
+use holm_model::node::{HypervisorKind, Node};
 use holm_model::vm::Vm;
 use holm_model::{Message, NodeId, State, codes, screen, usb};
 
@@ -56,6 +57,9 @@ pub fn of_vm(state: &State, vm: &Vm) -> Option<Obstacle> {
     if let Some(message) = usb::live_obstacle(state, vm) {
         return Some(Obstacle { node: None, kind: ObstacleKind::Usb, message });
     }
+    if let Some(message) = hypervisor_versions::live_obstacle(state, vm) {
+        return Some(Obstacle { node: None, kind: ObstacleKind::VmmVersion, message });
+    }
     let devices: Vec<&String> = vm.claim.as_ref()?.parts.devices.iter().collect();
     let message = (!devices.is_empty()).then(|| codes::obstacle_device(&devices))?;
     Some(Obstacle { node: None, kind: ObstacleKind::Device, message })
@@ -82,15 +86,12 @@ pub fn of_platform(from: &Node, to: &Node) -> Option<Obstacle> {
 pub fn between(state: &State, vm: &Vm, from: &Node, to: &Node) -> Vec<Obstacle> {
     let cpu =
         cpu(from, to).or_else(|| address_width(vm, from, to)).map(|message| (ObstacleKind::Cpu, message));
-    let vmm = vmm_version(from, to).map(|message| (ObstacleKind::VmmVersion, message));
+    let vmm = vmm_version(vm, from, to).map(|message| (ObstacleKind::VmmVersion, message));
     let networks = lost_network(state, vm, from, to).map(|message| (ObstacleKind::Network, message));
-    let kvm = from
-        .lacks_nested_state()
-        .then(|| (ObstacleKind::Hypervisor, codes::obstacle_nested_state(&from.name)));
     let screen = screen::node_fault(to)
         .filter(|_| matches!(screen::devices(vm), Some(screen::ScreenDevices::Present { .. })))
         .map(|reason| (ObstacleKind::Screen, codes::node_without_screens(&reason)));
-    let all = [kvm, cpu, vmm, networks, screen].into_iter().flatten();
+    let all = [cpu, vmm, networks, screen].into_iter().flatten();
     all.map(|(kind, message)| Obstacle { node: Some(to.id), kind, message }).collect()
 }
 
@@ -113,14 +114,14 @@ fn address_width(vm: &Vm, from: &Node, to: &Node) -> Option<Message> {
 }
 
 /// Only the release counts, because a patch release does not change the format of a guest's state.
-fn vmm_version(from: &Node, to: &Node) -> Option<Message> {
+fn vmm_version(vm: &Vm, from: &Node, to: &Node) -> Option<Message> {
     let (source, destination) =
-        (&from.report.as_ref()?.hypervisor.version, &to.report.as_ref()?.hypervisor.version);
-    let release = |version: &str| Some(version_number(version) / 1_000_000).filter(|release| *release > 0);
+        (hypervisor_versions::on_node(vm, from)?, hypervisor_versions::installed(to)?);
+    let release = |version: &str| Some(release_of(version)).filter(|release| *release > 0);
     match release(destination)? - release(source)? {
-        ..0 => Some(codes::obstacle_vmm_older(destination, source)),
+        ..0 => Some(codes::obstacle_vmm_older(&destination, &source)),
         0..=RELEASES_AHEAD_MAX => None,
-        _ => Some(codes::obstacle_vmm_too_new(destination, source, &RELEASES_AHEAD_MAX)),
+        _ => Some(codes::obstacle_vmm_too_new(&destination, &source, &RELEASES_AHEAD_MAX)),
     }
 }
 

@@ -36,6 +36,18 @@ pub fn spec(boot: Boot) -> StartSpec {
     }
 }
 
+/// Adds the settings that each disk has unless it names others.
+fn disks(mut disks: serde_json::Value) -> serde_json::Value {
+    for disk in disks.as_array_mut().expect("disks") {
+        for (name, value) in
+            [("readonly", false), ("direct", false), ("backing_files", false), ("sparse", true)]
+        {
+            disk.as_object_mut().expect("disk").entry(name).or_insert(value.into());
+        }
+    }
+    disks
+}
+
 #[test]
 fn kernel_boots_without_a_disk_in_the_configuration() {
     let spec = spec(Boot::Kernel { kernel: "/images/k".into() });
@@ -43,8 +55,9 @@ fn kernel_boots_without_a_disk_in_the_configuration() {
     assert_eq!(
         serde_json::to_value(config).expect("json"),
         serde_json::json!({
-            "cpus": {"boot_vcpus": 2, "max_vcpus": 2},
-            "memory": {"size": 67108864, "thp": false},
+            "cpus": {"boot_vcpus": 2, "max_vcpus": 2, "kvm_hyperv": false, "nested": true},
+            "memory": {"size": 67108864, "thp": false, "shared": false, "hotplug_method": "Acpi",
+                       "mergeable": false, "prefault": false},
             "payload": {"kernel": "/vms/a/kernel", "cmdline": "console=ttyS0"},
             "rng": {"src": "/dev/urandom"},
             "serial": {"mode": "Tty"},
@@ -108,13 +121,13 @@ fn volumes_come_after_the_root_disk_and_disks_past_the_page_cache() {
     let config = vm_config(&spec, Path::new("/vms/a"), None, Some(Path::new("/fw")), true);
     assert_eq!(
         serde_json::to_value(config).expect("json")["disks"],
-        serde_json::json!([
+        disks(serde_json::json!([
             {"path": "/vms/a/root.img", "image_type": "Raw", "id": "root"},
             {"path": "/dev/disk/by-id/scsi-1", "image_type": "Raw", "direct": true,
              "id": "volume-00000000-0000-0000-0000-000000000001", "serial": "data"},
             {"path": "/srv/tools.img", "image_type": "Raw", "readonly": true,
              "id": "volume-00000000-0000-0000-0000-000000abcdef", "serial": "a-name-of-moreabcdef"},
-        ])
+        ]))
     );
 }
 
@@ -134,13 +147,13 @@ fn replicated_disks_are_raw_devices_with_direct_io() {
     let json = serde_json::to_value(config).expect("json");
     assert_eq!(
         json["disks"],
-        serde_json::json!([
+        disks(serde_json::json!([
             {"path": "/vms/a/rescue/root.img", "image_type": "Raw", "id": "rescue"},
             {"path": format!("{DEVICES}/00000000-0000-0000-0000-000000000000"), "image_type": "Raw",
              "direct": true, "id": "root", "serial": "holm-root"},
             {"path": format!("{DEVICES}/{DATA}"), "image_type": "Raw", "direct": true,
              "id": format!("volume-{DATA}"), "serial": "data"},
-        ])
+        ]))
     );
     assert_eq!(json["landlock_rules"][2], serde_json::json!({"path": DEVICES, "access": "rw"}));
 }
@@ -185,9 +198,15 @@ fn seed_comes_after_the_volumes_and_interfaces_bring_their_landlock_rules() {
     let json = config(&spec, true);
     assert_eq!(
         json["disks"][2],
-        serde_json::json!({"path": "/vms/a/seed.img", "image_type": "Raw", "id": "seed", "readonly": true})
+        disks(
+            serde_json::json!([{"path": "/vms/a/seed.img", "image_type": "Raw", "id": "seed", "readonly": true}])
+        )[0]
     );
-    assert_eq!(json["net"], serde_json::json!([{"tap": "tap1", "mac": "52:54:00:00:00:01", "id": "net-0"}]));
+    assert_eq!(
+        json["net"],
+        serde_json::json!([{"tap": "tap1", "mac": "52:54:00:00:00:01", "id": "net-0",
+                            "offload_csum": true, "offload_tso": true, "offload_ufo": true}])
+    );
     assert_eq!(
         json["landlock_rules"],
         serde_json::json!([
@@ -217,7 +236,7 @@ fn all_disks_share_one_limit_and_all_vcpus_one_socket() {
         serde_json::json!({"threads_per_core": 1, "cores_per_die": 4, "dies_per_package": 1, "packages": 1});
     assert_eq!(
         json["cpus"],
-        serde_json::json!({"boot_vcpus": 2, "max_vcpus": 4, "topology": topology, "nested": false})
+        serde_json::json!({"boot_vcpus": 2, "max_vcpus": 4, "topology": topology, "kvm_hyperv": false, "nested": false})
     );
     assert_eq!(
         json["rate_limit_groups"],

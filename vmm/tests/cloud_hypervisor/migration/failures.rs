@@ -14,7 +14,9 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 
 use super::pair::Pair;
+use crate::rig::script;
 use crate::rig::{PATIENCE, Rig, signal};
+use holm_vmm::test_guest::Variant;
 
 fn has_ended(state: &InstanceState) -> bool {
     matches!(state, InstanceState::Ended(_))
@@ -280,4 +282,52 @@ async fn reboot_and_power_off_during_a_migration_are_told_apart() {
         pair.destination.until(pair.vm, has_ended).await;
         assert_eq!(pair.source.instance(pair.vm).await.state, InstanceState::Running);
     }
+}
+
+#[tokio::test]
+async fn guest_on_a_faulty_release_is_never_sent() {
+    if super::pair::stand_in("a faulty sender").is_none() {
+        return;
+    }
+    let text = holm_harness::real::stand_in_script("v53.0").expect("the stand-in is built");
+    let rig = Rig::with_settings(|root, settings| settings.vmm_binary = Some(script(root, "old", &text)));
+    let spec = rig.spec(Variant::Banner);
+    rig.driver.start(spec.clone()).await.expect("started");
+    // The daemon of 0.7.0 records no version, and the program can have been replaced since.
+    let path = rig.vm_dir(spec.vm).join("spec.json");
+    let recorded = std::fs::read_to_string(&path).expect("spec.json");
+    for run in [recorded.clone(), recorded.replace("vmm_version", "unknown_field")] {
+        std::fs::write(&path, run).expect("written");
+        let version = rig.driver.running_version(spec.vm).await.expect("known");
+        assert_eq!(version, Some((spec.run, "v53.0.0-stand-in".to_owned())));
+        let (near, _far) = tokio::io::duplex(1);
+        let sent = rig.driver.send(spec.vm, SendOptions { downtime_ms: 300 }, Box::new(near)).await;
+        let refusal = sent.err().expect("refused").to_string();
+        assert!(refusal.contains("v53.0.0-stand-in, whose live migration can damage its data"), "{refusal}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "slow: waits for timers or retries"]
+async fn receiver_outlasts_a_source_that_needs_long_to_begin() {
+    let Some(pair) = Pair::real("a slow beginning", Variant::Echo).await else { return };
+    let ((near, source_side), (far, destination_side)) =
+        (tokio::io::duplex(1 << 16), tokio::io::duplex(1 << 16));
+    let (mut from_source, mut to_source) = tokio::io::split(source_side);
+    let (mut from_destination, mut to_destination) = tokio::io::split(destination_side);
+    tokio::spawn(async move { tokio::io::copy(&mut from_source, &mut to_destination).await });
+    tokio::spawn(async move {
+        let first = from_destination.read_u8().await?;
+        // The subject of the test: Cloud Hypervisor waits 10 seconds for its first request.
+        tokio::time::sleep(Duration::from_secs(12)).await;
+        to_source.write_u8(first).await?;
+        tokio::io::copy(&mut from_destination, &mut to_source).await
+    });
+    let (driver, spec) = (pair.destination.driver.clone(), pair.arriving_spec());
+    tokio::spawn(async move { driver.receive(spec, Box::new(far)).await });
+    pair.source
+        .driver
+        .send(pair.vm, SendOptions { downtime_ms: 300 }, Box::new(near))
+        .await
+        .expect("accepted");
 }

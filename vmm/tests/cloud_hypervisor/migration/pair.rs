@@ -64,10 +64,6 @@ impl Pair {
     /// A guest of the real VMM.
     pub async fn real(test: &str, variant: Variant) -> Option<Self> {
         let (source, destination) = (Rig::real(test).await?, Rig::real(test).await?);
-        if !holm_vmm::host::kvm().is_ok_and(|kvm| kvm.nested_state) {
-            skip(test, "this KVM cannot save the state of a guest");
-            return None;
-        }
         Some(Self::start(source, destination, variant, None).await)
     }
 

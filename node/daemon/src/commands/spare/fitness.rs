@@ -11,7 +11,7 @@ use holm_node_base::spare::fitness::{Fitness, Needs, Storage};
 use holm_vmm::cloud_hypervisor::{firmware, screen_rom};
 
 use super::storage;
-use crate::commands::check_release::{boot_guest, check_cli, check_cluster_version, own_file};
+use crate::commands::check_release::{boot_guest, check_cluster_version, check_programs};
 use crate::commands::output::print;
 
 pub fn run(data_dir: &Path) -> Result<()> {
@@ -28,7 +28,7 @@ pub fn examine(data_dir: &Path, needs: &Needs) -> Result<Fitness> {
     };
     require(
         "its release does not fit",
-        check_cluster_version(needs.cluster_version).and_then(|()| check_cli()),
+        check_cluster_version(needs.cluster_version).and_then(|()| check_programs()),
     );
     for address in &needs.listen {
         require(
@@ -43,7 +43,7 @@ pub fn examine(data_dir: &Path, needs: &Needs) -> Result<Fitness> {
         }));
         require("it cannot run guests", booted.map(drop));
     }
-    if needs.needs_firmware && own_file(holm_release::archive::FIRMWARE).is_none() {
+    if needs.needs_firmware {
         require("it cannot boot disk images", firmware::find(None).map(drop).map_err(anyhow::Error::msg));
     }
     if needs.has_copies {

@@ -19,6 +19,7 @@ use holm_node_base::spare::{
 };
 use holm_release::{Installation, archive, launch};
 use holm_trust::pairing::PairingCode;
+use holm_vmm::cloud_hypervisor::find_program;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::time::timeout;
@@ -271,10 +272,12 @@ impl<'a> Server<'a> {
                 keys.keys.clone_from(&order.keys);
                 keys.store()?;
             }
-            order
-                .release
-                .iter()
-                .try_for_each(|release| installation.commit(release, &packaged(self.version)))?;
+            if let Some(release) = &order.release {
+                let own = find_program(&installation.file(release, archive::HYPERVISOR)).await;
+                let can_use =
+                    own.is_ok_and(|it| it.kernel_obstacle(&holm_vmm::host::kernel_release()).is_none());
+                installation.commit(release, &packaged(self.version), can_use)?;
+            }
         }
         let mut join = self.program(order.release.as_ref());
         join.arg("join").args(&order.arguments).args(["--timeout", "2m", "--data-dir"]).arg(self.data_dir);

@@ -13,6 +13,7 @@ codes! {
     obstacle_address_width(found, needed);
     obstacle_nested_state(node);
     obstacle_cpu_features(features);
+    obstacle_faulty_sender(version);
     obstacle_vmm_older(found, source);
     obstacle_vmm_too_new(found, source, max);
     obstacle_network(network);

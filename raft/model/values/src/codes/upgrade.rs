@@ -1,6 +1,11 @@
 //! Codes about upgrades from release archives.
 
 codes! {
+    problem_vm_needs_restart(vm, version);
+    problem_vm_needs_hypervisor(vm, version, node);
+    problem_hypervisor_kept(node, version, cause);
+    problem_hypervisor_faulty(node, version);
+    problem_release_incomplete(node, cause);
     upgrade_running(release);
     upgrade_not_running();
     upgrade_committing();

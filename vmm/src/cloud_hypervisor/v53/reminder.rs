@@ -6,9 +6,14 @@
 use std::io;
 use std::path::PathBuf;
 
+use crate::cloud_hypervisor::hotplug::{Guest, Setback};
+use crate::confinement;
 use crate::durable::{self, Sync};
+use crate::hypervisor::Error;
 use crate::vm_dir::VmDir;
+use crate::vm_files::io_error;
 use crate::vmm_process::disks::Disk;
+use crate::vmm_process::info::Info;
 
 /// The beginning of the device id of every reminder.
 const PREFIX: &str = "reminder-";
@@ -50,6 +55,32 @@ impl Reminders {
     /// Records the devices for which a reminder is useless. After a failure, the guest only gets another reminder.
     pub fn set_kept(&self, devices: &[&String]) {
         let _ = durable::write_json(&self.kept, &devices, Sync::No);
+    }
+}
+
+impl Guest {
+    /// Sends a reminder for the devices whose repeated removal was refused, if one is due.
+    pub async fn remind(&self, info: &Info, refused: &[&String]) -> Result<bool, Setback> {
+        let next = self.reminders.next(&info.devices, refused);
+        let next = next.map_err(|error| {
+            Error::Unknown(format!("cannot create a file in the VM's directory: {error}"))
+        })?;
+        let Some((id, disk)) = next else { return Ok(false) };
+        confinement::grant(&disk.path, self.user, false)
+            .map_err(io_error("cannot give the VM's group access to", &disk.path))?;
+        // This fails if the guest has no free PCI slot, and the device then stays pending.
+        if self.add_disk(&disk).await.is_err() {
+            return Ok(false);
+        }
+        self.remove_device(&id).await.map(|()| true)
+    }
+
+    /// Removes a reminder that a killed daemon has left in the configuration.
+    pub async fn withdraw_reminders(&self, info: &Info) {
+        for id in info.devices.iter().filter(|id| is_reminder(id)) {
+            // The call is refused for a reminder that was already removed.
+            let _ = self.remove_device(id).await;
+        }
     }
 }
 

@@ -1,5 +1,6 @@
 //! Finds a `cloud-hypervisor` program that can be used, or says what to do if there is none.
 
+use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
@@ -10,10 +11,10 @@ use sha2::{Digest, Sha256};
 
 /// The oldest version whose behaviour is known.
 pub const MIN_VERSION: (u32, u32) = (53, 0);
-/// Name looked for on `PATH`.
-const BINARY: &str = "cloud-hypervisor";
-/// The link to the hypervisor that came with a release of Holm. It is searched before `PATH`.
-pub const RELEASE_DIR: &str = "/opt/holm/hypervisor";
+/// The name of the program, on `PATH` and in the folder of a release.
+pub const BINARY: &str = "cloud-hypervisor";
+/// The first release that needs this kernel. It prints its version on an older one, but starts no VM.
+const KERNEL_MIN: (u32, (u32, u32)) = (55, (6, 8));
 /// Time-out for printing the version, which takes milliseconds.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -26,9 +27,22 @@ pub struct Binary {
 }
 
 impl Binary {
-    /// Compares the numbers of the versions.
-    pub fn is_older_than(&self, other: &Self) -> bool {
-        parse_version(&self.version) < parse_version(&other.version)
+    /// The major and the minor version.
+    pub fn numbers(&self) -> Option<(u32, u32)> {
+        parse_version(&self.version)
+    }
+
+    /// Why the program starts no VM on a kernel with this release. The text names the kernel to install.
+    pub fn kernel_obstacle(&self, kernel: &str) -> Option<String> {
+        let (since, (major, minor)) = KERNEL_MIN;
+        let needs_it = self.needs_kvm() && parse_version(&self.version) >= Some((since, 0));
+        (needs_it && parse_version(&format!("v{kernel}"))? < (major, minor)).then(|| {
+            format!(
+                "Cloud Hypervisor {} needs Linux {major}.{minor} or later, but this host runs {kernel}. Install such a kernel, and \
+                 reboot. On Debian 12, it is linux-image-amd64 from bookworm-backports",
+                self.version
+            )
+        })
     }
 
     /// Only the stand-in VMM of the tests works without KVM. Its version string identifies it.
@@ -37,49 +51,36 @@ impl Binary {
     }
 }
 
-/// The last answer of [`Finder::find`] and which file it was about.
+/// Remembers the programs that it has checked.
 #[derive(Debug, Default)]
 pub struct Finder {
-    known: Mutex<Option<(FileIdentity, Binary)>>,
+    known: Mutex<BTreeMap<PathBuf, (String, Binary)>>,
 }
 
-/// Device, inode, size, and when the file or its attributes changed: a new identity with every upgrade, and
-/// when the file is given privileges.
-type FileIdentity = (u64, u64, u64, i64, i64);
+/// A text that changes with every upgrade of the file, and when the file is given privileges.
+pub fn identity(path: &Path) -> String {
+    let found =
+        path.metadata().map(|it| format!("{} {} {}.{}", it.ino(), it.size(), it.ctime(), it.ctime_nsec()));
+    format!("{} {}", path.display(), found.unwrap_or_default())
+}
 
 impl Finder {
     /// As [`find`], without running the binary again while the file is the same.
-    pub async fn find(&self, configured: Option<&Path>) -> Result<Binary, String> {
-        let identity = || {
-            let meta = configured.map(Path::to_owned).or_else(on_path)?.metadata().ok()?;
-            Some((meta.dev(), meta.ino(), meta.size(), meta.ctime(), meta.ctime_nsec()))
-        };
-        let before = identity();
-        let known = self.known.lock().clone();
-        if let Some((of, binary)) = known
-            && Some(of) == before
-        {
-            return Ok(binary);
+    pub async fn find(&self, path: &Path) -> Result<Binary, String> {
+        let before = identity(path);
+        if let Some((_, binary)) = self.known.lock().get(path).filter(|(of, _)| *of == before) {
+            return Ok(binary.clone());
         }
-        let binary = find(configured).await?;
-        // A file that changed meanwhile is looked at again.
-        let known = before.filter(|of| Some(*of) == identity()).map(|of| (of, binary.clone()));
-        *self.known.lock() = known;
+        let binary = find(path).await?;
+        // A file that has changed meanwhile has another identity at the next call.
+        self.known.lock().insert(path.to_owned(), (before, binary.clone()));
         Ok(binary)
     }
 }
 
-/// Finds the configured binary, or the one on `PATH`, and checks it. The error says what to do.
-pub async fn find(configured: Option<&Path>) -> Result<Binary, String> {
-    let path = match configured {
-        Some(path) => path.to_owned(),
-        None => on_path().ok_or_else(|| {
-            format!(
-                "{BINARY} is not on PATH. Install v{}.{} or later, or set its path in holmd.toml",
-                MIN_VERSION.0, MIN_VERSION.1
-            )
-        })?,
-    };
+/// Checks a program. The error says what to do.
+pub async fn find(path: &Path) -> Result<Binary, String> {
+    let path = path.to_owned();
     check_file(&path)?;
     let version = version(&path).await?;
     let numbers = parse_version(&version).ok_or_else(|| {
@@ -104,12 +105,8 @@ pub fn file_sha256(path: &Path) -> std::io::Result<String> {
     Ok(hex::encode(Sha256::digest(std::fs::read(path)?)))
 }
 
-fn on_path() -> Option<PathBuf> {
-    Some(Path::new(RELEASE_DIR).join(BINARY)).filter(|file| file.is_file()).or_else(outside_releases)
-}
-
 /// The program that the host has apart from any release of Holm.
-pub fn outside_releases() -> Option<PathBuf> {
+pub fn on_path() -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let dirs = std::env::split_paths(&path).filter(|dir| !dir.as_os_str().is_empty());
     dirs.map(|dir| dir.join(BINARY)).find(|file| file.is_file())
@@ -160,11 +157,8 @@ async fn version(path: &Path) -> Result<String, String> {
         .map_err(|_| format!("{shown} --version timed out. Check that this program is Cloud Hypervisor"))?
         .map_err(|e| format!("cannot run {shown}: {e}"))?;
     if !output.status.success() {
-        return Err(format!(
-            "{shown} --version failed ({}): {}",
-            output.status,
-            String::from_utf8_lossy(&output.stderr).trim()
-        ));
+        let cause = format!("{} {}", output.status, String::from_utf8_lossy(&output.stderr));
+        return Err(format!("{shown} --version failed ({}). Replace or remove that file", cause.trim()));
     }
     let line = String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned();
     Ok(line.trim_start_matches(BINARY).trim().to_owned())
@@ -198,9 +192,9 @@ mod tests {
         let dir = tempfile::tempdir().expect("temporary directory");
         let path = program(dir.path());
         let finder = Finder::default();
-        finder.find(Some(&path)).await.expect("usable");
+        finder.find(&path).await.expect("usable");
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o4755)).expect("mode");
-        let refused = finder.find(Some(&path)).await.expect_err("set-id");
+        let refused = finder.find(&path).await.expect_err("set-id");
         assert!(refused.contains("setuid or setgid bit") && refused.contains("chmod ug-s"), "{refused}");
         assert_eq!(check_privileges(&path), Err(refused), "the shim looks too");
     }
@@ -210,7 +204,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("temporary directory");
         let path = program(dir.path());
         let finder = Finder::default();
-        finder.find(Some(&path)).await.expect("usable");
+        finder.find(&path).await.expect("usable");
         // Version 2, effective, CAP_NET_ADMIN permitted.
         let mut capability = [0u8; 20];
         capability[..8].copy_from_slice(&[1, 0, 0, 2, 0, 0x10, 0, 0]);
@@ -225,7 +219,7 @@ mod tests {
             holm_testing::skip("file capabilities", format!("they cannot be given here: {why}"));
             return;
         }
-        let refused = finder.find(Some(&path)).await.expect_err("capabilities");
+        let refused = finder.find(&path).await.expect_err("capabilities");
         assert!(refused.contains("setcap -r"), "{refused}");
         assert_eq!(check_privileges(&path), Err(refused), "the shim looks too");
     }
