@@ -83,7 +83,8 @@ pub struct StartHostRollout {
     /// Updates the operating system of the hosts that allow it. Later waves get the versions that the first has proved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub update: Option<UpdateHosts>,
-    /// With `reboot` or `update`, stops the guests that cannot migrate, and starts them again.
+    /// Restarts the guests whose hypervisor can lose data. With `reboot` or `update`, it also stops the guests that cannot migrate,
+    /// and starts them again.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_restart: bool,
     /// In the order in which they fill the waves. If you omit them, all cells. The only variables are `window` and `time_zone`.

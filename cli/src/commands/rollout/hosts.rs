@@ -49,12 +49,6 @@ async fn unless_refused<T>(
 }
 
 async fn prepare(cx: &Context, typed: &Release) -> Result<(StartHostRollout, Option<Archive>), Error> {
-    if typed.allowed.allow_restart && !typed.update && typed.reboot.is_none() {
-        return Err(Error::usage(
-            "--allow-restart does not apply to a release, which restarts no VM",
-            "omit it, or add --reboot",
-        ));
-    }
     let cells = rows(cx, typed).await?;
     let archive = match &typed.archive {
         Some(file) => Some(Archive::import(cx, file, typed.trial.signature.as_deref()).await?),

@@ -25,6 +25,10 @@ use crate::sites::command;
 use crate::sites::order::{pack, unpack};
 use crate::{Accepted, Basis, Failure, Intent, Result, perform, reboot, require_feature, upgrade};
 
+/// A cell of 0.7.0 does not know its guests' hypervisors, so its plan omits their restarts.
+const RESTARTS: &str = "after its upgrade, each cell restarts all running VMs whose Cloud Hypervisor is older than v55.0, even if its \
+                        plan does not list them. With --reboot, it reboots their hosts instead";
+
 struct Checked {
     name: &'static str,
     stored: Stored,
@@ -36,9 +40,6 @@ fn check(state: &State, intent: &Intent, body: &StartHostRollout) -> Result<Chec
     let name = match (&body.release, body.reboot, body.update) {
         (None, None, None) => {
             return Err(Failure::missing("release", "is required unless you set `reboot` or `update`"));
-        }
-        (Some(_), None, None) if body.allow_restart => {
-            return Err(Failure::invalid("allow_restart", "applies only to reboots and updates"));
         }
         (Some(_), _, None) => RELEASES,
         (None, Some(_), None) => REBOOTS,
@@ -145,7 +146,8 @@ pub async fn plan(app: &App, intent: &Intent, body: &StartHostRollout) -> Result
     let warning =
         body.release.as_ref().and_then(|release| unheld_image(&state, &intent.project, &release.image));
     let warning = warning.or(body.update.map(|_| reboot::plan::ONLY_THE_KERNEL.to_owned()));
-    Ok(RolloutPlan::new(name.to_owned(), cells, Vec::from_iter(warning)))
+    let restarts = (body.release.is_some() && body.allow_restart).then(|| RESTARTS.to_owned());
+    Ok(RolloutPlan::new(name.to_owned(), cells, warning.into_iter().chain(restarts).collect()))
 }
 
 pub async fn start(app: &App, intent: &Intent, body: &StartHostRollout) -> Result<Accepted> {

@@ -1,17 +1,18 @@
-//! A cell's side of a rollout for its hosts. Each call of the top takes one step: fetch the archive, upgrade, and then reboot.
+//! A cell's side of a rollout for its hosts. Each call of the top takes one step: fetch the archive, upgrade, reboot, and then
+//! restart the guests that need it.
 //!
 //! The records of the upgrade and of the rolling reboot name their ticket, so a repeated call begins neither of them again.
 
 mod evidence;
 mod requests;
+mod restarts;
 mod update;
+mod visit;
 
 use holm_api::Code;
 use holm_api::site::{Effect, SiteChange, SitePlan};
-use holm_model::State;
 use holm_model::command::UpgradeStep;
 use holm_model::rolling_reboot::RebootResult;
-use holm_model::secret::Digest;
 use holm_model::site::{Progress, Stage};
 use holm_model::upgrade::{OBSTACLE, Upgrade, UpgradeOrder, UpgradePhase};
 use holm_node_base::app::Shared;
@@ -23,26 +24,19 @@ use holm_node_cells::fetch;
 use uuid::Uuid;
 
 use self::requests::{check_host, check_zone, left_out, reboot_request};
+use self::visit::{Part, Visit, open};
 use super::{check_release, command, options, render};
-use crate::{Basis, Caller, Failure, Intent, READ_TIMEOUT, Result, perform, reboot};
-
-/// The state of one part of the order.
-enum Part {
-    Open(Progress),
-    Done(String),
-    /// The order needed no work.
-    Unneeded(String),
-}
-
-fn open(stage: Stage, message: impl Into<String>) -> Result<Part> {
-    Ok(Part::Open(Progress::new(stage, message)))
-}
+use crate::{Basis, Failure, Intent, READ_TIMEOUT, Result, perform, reboot};
 
 pub async fn take(app: &Shared, intent: &Intent, call: &HostCall) -> Result<SiteReply> {
     let published = app.raft.read(READ_TIMEOUT).await?;
     let reply = Visit { app, intent, call, state: &published.state }.reply().await;
     let now = app.raft.state();
-    if now.state.upgrade == published.state.upgrade && now.state.reboot == published.state.reboot {
+    let may_have_restarted = call.order.allows_restart && !now.state.vms.ptr_eq(&published.state.vms);
+    if now.state.upgrade == published.state.upgrade
+        && now.state.reboot == published.state.reboot
+        && !may_have_restarted
+    {
         holm_node_base::audit::notes::dry_run();
     }
     match reply {
@@ -53,24 +47,26 @@ pub async fn take(app: &Shared, intent: &Intent, call: &HostCall) -> Result<Site
     }
 }
 
-struct Visit<'a> {
-    app: &'a Shared,
-    intent: &'a Intent,
-    call: &'a HostCall,
-    state: &'a State,
-}
-
 impl Visit<'_> {
     async fn reply(&self) -> Result<SiteReply> {
         let (order, mut parts) = (&self.call.order, Vec::new());
         if order.update.is_some() {
-            return Box::pin(update::take(self.app, &self.own_intent(), self.call, self.state)).await;
+            let reply = Box::pin(update::take(self.app, &self.own_intent(), self.call, self.state)).await?;
+            if reply.progress.stage == Stage::Succeeded
+                && let Some(Part::Open(progress)) = self.restart_guests().await?
+            {
+                return Ok(progress.into());
+            }
+            return Ok(reply);
         }
         if let Some(release) = &order.release {
             parts.push(self.upgrade(release).await?);
         }
         if order.reboot.is_some() && !matches!(parts[..], [Part::Open(_)]) {
             parts.push(self.reboot().await?);
+        }
+        if !parts.iter().any(|part| matches!(part, Part::Open(_))) {
+            parts.extend(self.restart_guests().await?);
         }
         let (mut messages, mut is_proof) = (Vec::new(), false);
         for part in parts {
@@ -97,14 +93,6 @@ impl Visit<'_> {
         let own = upgrade.filter(|run| run.order.ticket.is_some_and(|ticket| ticket.is_same(call.ticket)));
         let rebooted_at = state.reboot.as_deref().filter(|run| run.actor == actor).map(|run| run.started_at);
         evidence::of(state, upgrade, own.and_then(|run| run.ended_at).or(rebooted_at))
-    }
-
-    /// The progress of an order that may not begin now.
-    fn held(&self) -> Option<Result<Part>> {
-        match self.call.is_replaced {
-            true => Some(open(Stage::Skipped, "a later rollout has replaced this one")),
-            false => self.call.is_held.then(|| open(Stage::Waiting, "the rollout is paused or has failed")),
-        }
     }
 
     async fn upgrade(&self, wanted: &ReleaseOrder) -> Result<Part> {
@@ -182,17 +170,6 @@ impl Visit<'_> {
             }
             Err(failure) => Err(failure),
         }
-    }
-
-    /// Its actor names the ticket.
-    fn own_intent(&self) -> Intent {
-        let ticket = self.call.ticket;
-        let digest = Digest::of(&serde_json::to_vec(&ticket).expect("a ticket is plain data")).to_string();
-        let caller = Caller {
-            name: format!("top/rollout-{}-{digest:.8}", ticket.rollout),
-            ..self.intent.caller.clone()
-        };
-        Intent::new(caller, self.intent.project.clone(), &[])
     }
 
     async fn reboot(&self) -> Result<Part> {
@@ -281,6 +258,9 @@ pub async fn plan(app: &Shared, intent: &Intent, order: &HostOrder) -> Result<Si
             }
             Err(failure) => plan.obstacles.push(failure.with_hint()),
         }
+    }
+    if order.allows_restart && (order.reboot.is_none() || order.release.is_some()) {
+        plan.changes.extend(restarts::planned(state, order.release.is_some()));
     }
     Ok(plan)
 }

@@ -3,6 +3,7 @@
 use holm_api::release::RebootHosts;
 use holm_api::{Code, RebootCluster};
 use holm_model::State;
+use holm_model::hypervisor_versions::needs_restart;
 use holm_model::node::Node;
 use holm_node_base::app::App;
 use holm_node_base::host::release;
@@ -24,7 +25,12 @@ pub fn left_out(state: &State) -> Vec<String> {
 /// None if no host needs a reboot. An update of a cell in which no host allows it names them all, and is refused.
 pub fn reboot_request(state: &State, order: &HostOrder) -> Option<RebootCluster> {
     let nodes = state.nodes.values().filter(|node| match order.reboot {
-        Some(hosts) => hosts == RebootHosts::All || node.is_reboot_pending(),
+        Some(hosts) => {
+            let has_guests_to_restart = || state.vms_on(node.id).any(|vm| needs_restart(state, vm));
+            hosts == RebootHosts::All
+                || node.is_reboot_pending()
+                || order.allows_restart && has_guests_to_restart()
+        }
         None => order.update.is_some() && (!has_opted_out(node) || state.nodes.values().all(has_opted_out)),
     });
     let (nodes, update) =
