@@ -15,7 +15,7 @@ step_clippy() { chrt --idle 0 cargo clippy --workspace --all-targets -- -D warni
 
 step_shell() {
     require 'shell lints' shellcheck
-    grep -rlZ '^#!/usr/bin/env bash' .ci cli/xtask/stick |
+    grep -rlZ '^#!/usr/bin/env bash' .ci cli/xtask/stick node/systemd/stick |
         xargs -0 shellcheck --shell bash --external-sources .ci/*/*.sh cli/xtask/stick/*/*.sh
 }
 

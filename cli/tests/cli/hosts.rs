@@ -2,6 +2,7 @@
 
 mod adoptions;
 pub mod host;
+mod hypervisors;
 mod installer;
 pub mod publisher;
 mod refusals;

@@ -84,6 +84,8 @@ pub struct NodeSettings {
     pub usb: tokio::sync::watch::Receiver<Option<UsbReport>>,
     /// None if the host has no LVM.
     pub lvm_filter: tokio::sync::watch::Receiver<Option<String>>,
+    /// The capabilities about the parts of the release that the host lacks.
+    pub release_gaps: tokio::sync::watch::Receiver<BTreeMap<String, String>>,
     /// Whether a simulation would be a fault.
     pub expects_real_guests: bool,
     pub cpu: Cpu,
@@ -114,6 +116,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
     let mut software = here.software.clone();
     let mut usb = here.usb.clone();
     let mut lvm_filter = here.lvm_filter.clone();
+    let mut release_gaps = here.release_gaps.clone();
     let mut tasks = app.tasks.watch();
     let mut rivalry = app.raft.watch_rivalry();
     let mut web = app.web.facts.subscribe();
@@ -137,6 +140,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             next_report(&app, &here, &mut probe, facts, orphans, found.volumes(), last.as_ref()).await;
         report.capabilities.extend(of_hypervisor);
         report.capabilities.extend(app.web.capabilities());
+        report.capabilities.extend(release_gaps.borrow_and_update().clone());
         guest_versions.add_to(&app, &mut report).await;
         if let Some(setup) = &mut setup {
             setup.add_to(&app, &mut report).await;
@@ -201,6 +205,7 @@ pub async fn run(app: Shared, here: NodeSettings, drbd: Drbd, found: Arc<Orphans
             Ok(()) = software.changed() => {}
             Ok(()) = usb.changed() => {}
             Ok(()) = lvm_filter.changed() => {}
+            Ok(()) = release_gaps.changed() => {}
             Ok(()) = tasks.changed() => {}
             Ok(()) = rivalry.changed() => {}
             Ok(()) = web.changed() => {}

@@ -10,6 +10,7 @@ use futures::FutureExt;
 use tokio_util::sync::CancellationToken;
 
 pub use self::context::Context;
+pub(crate) use self::context::{on_own_thread, share_of_link};
 
 /// Runs until cancelled.
 pub async fn run(cx: Context, stop: CancellationToken) {

@@ -12,6 +12,7 @@ pub mod host_updates;
 pub mod leader;
 pub mod own_faults;
 pub mod readiness;
+pub mod release_parts;
 pub mod rollouts;
 pub mod sites;
 mod top_contact;

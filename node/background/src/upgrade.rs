@@ -154,6 +154,8 @@ async fn begin_trial(app: &App, run: &Upgrade) -> Result<(), String> {
         if launch::executed_release().is_none() {
             installation.forget_good().map_err(|error| error.to_string())?;
         }
+        // An earlier release may not know these files. If its trial fails, this one installs them again.
+        installation.restore_host_files_for(&version).map_err(|error| error.to_string())?;
         let began = Moment::now().map_err(|error| error.to_string())?;
         let mut program = Program::new("/proc/self/exe");
         program.arg0("holmd").args(["guard", &id]).process_group(0).env_remove("NOTIFY_SOCKET");

@@ -52,6 +52,16 @@ pub enum Command {
     InstallLvmFilter(InstallLvmFilter),
     /// Install the systemd units in /etc/systemd/system, for programs that `cargo install` has put in /usr/local/bin.
     InstallUnits,
+    /// Restore the units and scripts that a release has replaced. A timer and the package start this process.
+    #[command(hide = true)]
+    RestoreHostFiles {
+        /// Only if an earlier boot has installed them, and this one has not proved them.
+        #[arg(long, required_unless_present = "before_release", conflicts_with = "before_release")]
+        if_unproven: bool,
+        /// Only if they are from a later release than this one.
+        #[arg(long, value_name = "VERSION")]
+        before_release: Option<String>,
+    },
     /// Run the daemon.
     Run(Run),
     /// Recover the cluster after the permanent loss of most voters.

@@ -69,6 +69,7 @@ pub fn main(page: EmbeddedFiles, version: &'static str) -> ExitCode {
         Command::InstallHypervisor(args) => install_hypervisor::run(&args),
         Command::InstallLvmFilter(args) => install_lvm_filter::run(&args),
         Command::InstallUnits => units::install(),
+        Command::RestoreHostFiles { before_release, .. } => units::restore(before_release.as_deref()),
         Command::Line { data_dir, run_dir } => line::run(Dirs { data: data_dir, run: run_dir }, version),
         Command::Run(args) => run::run(args, page),
         Command::Recover(args) => recover::run(&args),

@@ -57,6 +57,8 @@ impl Installation {
         if let Some(trial) = self.trial().filter(|trial| trial.release == *from) {
             self.put_trial(&Trial { failure: Some(format!("holmd {from} kept crashing")), ..trial })?;
         }
+        // A failure must not keep the crashing release. The new files usually work with the earlier one too.
+        _ = self.restore_host_files_for(to);
         // A package that has replaced the earlier release meanwhile has no record, and inherits its hypervisor.
         if let Some(earlier) = self.earlier(from) {
             self.select_hypervisor(&earlier)?;

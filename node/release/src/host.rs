@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use nix::time::{ClockId, clock_gettime};
@@ -45,10 +46,15 @@ impl Process {
 
 /// A reader sees the old or the new content. With `is_synced`, that also holds after a power cut.
 pub(crate) fn replace(path: &Path, bytes: &[u8], is_synced: bool) -> Result<(), Error> {
+    replace_with_mode(path, bytes, 0o644, is_synced)
+}
+
+pub(crate) fn replace_with_mode(path: &Path, bytes: &[u8], mode: u32, is_synced: bool) -> Result<(), Error> {
     let temporary = path.with_extension("tmp");
     let write = || -> io::Result<()> {
         let mut file = File::create(&temporary)?;
         file.write_all(bytes)?;
+        file.set_permissions(fs::Permissions::from_mode(mode))?;
         if is_synced {
             file.sync_all()?;
         }

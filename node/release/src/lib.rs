@@ -7,6 +7,7 @@ mod error;
 pub mod fallback;
 pub mod guard;
 mod host;
+pub mod host_files;
 mod hypervisors;
 mod installation;
 pub mod launch;

@@ -52,14 +52,12 @@ impl Context {
         }
     }
 
-    /// The work gets its own thread, because the end of the daemon must not wait for apt.
     pub(super) async fn on_host<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Host) -> T + Send + 'static,
     ) -> T {
-        let ((sender, result), host) = (oneshot::channel(), self.host.clone());
-        std::thread::spawn(move || sender.send(work(&host)).is_ok());
-        result.await.expect("the work does not panic")
+        let host = self.host.clone();
+        on_own_thread(move || work(&host)).await
     }
 
     /// Sends a report unless it is outdated, because every refusal is an entry of the log.
@@ -94,4 +92,11 @@ pub fn is_link_open(app: &App) -> bool {
 pub fn share_of_link(app: &App) -> Option<u64> {
     let state = &app.raft.state().state;
     state.fleet.link.bytes_per_s.map(|rate| rate / state.nodes.len().max(1) as u64)
+}
+
+/// The end of the daemon must not wait for apt.
+pub(crate) async fn on_own_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
+    let (sender, result) = oneshot::channel();
+    std::thread::spawn(move || sender.send(work()).is_ok());
+    result.await.expect("the work does not panic")
 }

@@ -4,9 +4,13 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::SystemTime;
 
 use anyhow::{Context, Result, bail, ensure};
 use holm_node_base::config::DEFAULT_DATA_DIR;
+use holm_release::Installation;
+use holm_release::host_files::{PROGRAM_DIR, UNITS as FILES};
+use holm_release::trial::Moment;
 use holm_vmm::durable;
 
 use super::output::print;
@@ -15,25 +19,6 @@ const UNITS: [&str; 2] = ["holmd", "holm-guests"];
 /// Exists if systemd manages this host. See `sd_booted(3)`.
 const SYSTEMD_RUNS: &str = "/run/systemd/system";
 pub const UNIT_DIR: &str = "/etc/systemd/system";
-/// The directory in which the units expect both programs.
-const PROGRAM_DIR: &str = "/usr/local/bin";
-
-macro_rules! unit_files {
-    ($($name:literal),*) => { &[$(($name, include_str!(concat!("../../../systemd/", $name)))),*] };
-}
-const FILES: &[(&str, &str)] = unit_files![
-    "holm-backup.service",
-    "holm-backup.timer",
-    "holm-guests.service",
-    "holm-spare.service",
-    "holm-upgrade.service",
-    "holm-upgrade.timer",
-    "holm-vm-backup.service",
-    "holm-vm-backup.timer",
-    "holm-vms.service",
-    "holm-watchdog.service",
-    "holmd.service"
-];
 
 pub fn systemd_runs() -> bool {
     Path::new(SYSTEMD_RUNS).is_dir()
@@ -44,7 +29,7 @@ pub fn install() -> Result<()> {
     for program in ["holmd", "holm"] {
         ensure!(
             Path::new(PROGRAM_DIR).join(program).is_file(),
-            "the units run {PROGRAM_DIR}/{program}, which does not exist. Install the program there first. The Debian package \
+            "the units run {PROGRAM_DIR}{program}, which does not exist. Install the program there first. The Debian package \
              includes its own units"
         );
     }
@@ -65,6 +50,19 @@ pub fn install() -> Result<()> {
         systemctl(&["daemon-reload"])?;
     }
     print(&format!("Installed {} units in {UNIT_DIR}.", FILES.len()));
+    Ok(())
+}
+
+/// `holmd restore-host-files`
+pub fn restore(before_release: Option<&str>) -> Result<()> {
+    let (installation, now_s) = (Installation::any(), SystemTime::UNIX_EPOCH.elapsed()?.as_secs());
+    let restored = match before_release {
+        // A release from an archive keeps running when its package changes.
+        Some(_) if holm_release::launch::executed_release().is_some() => Vec::new(),
+        Some(release) => installation.restore_host_files_for(release)?,
+        None => installation.restore_unproven_host_files(&Moment::now()?.boot, now_s)?,
+    };
+    restored.iter().for_each(|path| print(&format!("Restored the previous {}.", path.display())));
     Ok(())
 }
 

@@ -17,6 +17,7 @@ use holm_node_agent::{
     peer_addresses, power, reboot, replication_link, screens, snapshot_schedule, storage_identity, trash,
     usage, vms, volumes,
 };
+use holm_node_background::release_parts::ReleaseParts;
 use holm_node_background::{host_updates, upgrade};
 use holm_node_base::app::Shared;
 use holm_node_base::config::{Config, HypervisorChoice, profile};
@@ -68,6 +69,7 @@ pub fn start(
     let updates = host_updates::Context::new(app.clone(), config, data_dir, boot_id, config.shares_host());
     let (usb_report, usb) = tokio::sync::watch::channel(None);
     let lvm = LvmFilter::new(config);
+    let parts = ReleaseParts::new(app.clone());
     let here = NodeSettings {
         usb,
         lvm_filter: lvm.capability.subscribe(),
@@ -81,6 +83,7 @@ pub fn start(
             pci: config.pci.clone(),
         },
         firmware: config.hypervisor.firmware.clone(),
+        release_gaps: parts.gaps.subscribe(),
         guest_failure: guest_test.failure.subscribe(),
         expects_real_guests: expects_real_guests(config),
         cpu: Cpu::read(),
@@ -107,6 +110,7 @@ pub fn start(
     );
     essential(tasks, stop, "fence", fence::run(app.clone(), boot_id, stop.clone()));
     essential(tasks, stop, "host updates", host_updates::run(updates, stop.clone()));
+    essential(tasks, stop, "parts of the release", parts.run(config.reboot.is_development, stop.clone()));
     if let Some(command) = config.reboot.allowed_command() {
         essential(
             tasks,
