@@ -28,7 +28,7 @@ const IMAGE_BYTES: usize = 256 << 10;
 const PATIENCE: Duration = Duration::from_secs(60);
 /// The checksums of the files that `curl.sh` serves in place of the real ones.
 const CHECKSUMS: &str = "HOLMD_FIRMWARE_SHA256=$(echo _FVH | sha256sum | cut -c-64) \
-    HOLMD_HYPERVISOR_SHA256=$(printf '#!/bin/sh\\necho cloud-hypervisor v53.0\\n' | sha256sum | cut -c-64)";
+    HOLMD_HYPERVISOR_SHA256=$(printf '#!/bin/sh\\necho cloud-hypervisor v55.0\\n' | sha256sum | cut -c-64)";
 
 /// Four machines, on which nothing is installed. Fields are dropped in this order.
 struct Site {
@@ -107,8 +107,9 @@ impl Site {
                 word => word,
             };
             let command = line.command.split(' ').map(word).collect::<Vec<_>>().join(" ");
-            let command = if command.contains("--install-hypervisor") {
-                format!("{CHECKSUMS} {command}")
+            // Unlike the package, a build from source has no hypervisor.
+            let command = if command.contains(" --start") && !command.contains("--witness") {
+                format!("{CHECKSUMS} {}", command.replace(" --start", " --install-hypervisor --start"))
             } else {
                 command
             };
@@ -176,7 +177,7 @@ fn build(source: &Path) {
     let release = source.join("target/release");
     std::fs::create_dir_all(&release).expect("a folder can be made");
     let holmd = binary::holmd().expect("holmd can be built");
-    for program in [Path::new(env!("CARGO_BIN_EXE_holm")), &holmd] {
+    for program in [Path::new(env!("CARGO_BIN_EXE_holm")), &holmd, &holmd.with_file_name("holmd-shim")] {
         let copy = release.join(program.file_name().expect("a program has a name"));
         // Four machines install these, and nobody needs their symbols.
         let is_stripped = Command::new("strip").arg("-o").arg(&copy).arg(program).status();

@@ -1,7 +1,8 @@
-//! `cargo xtask package`: a Debian package and a tarball, each with both programs, the systemd units, completions and manual pages,
+//! `cargo xtask package`: a Debian package and a tarball, each with the programs, the hypervisor, the units, completions and manual pages,
 //! and a release archive for `holm cluster upgrade --to`. With `--stick`, it also builds the installer image.
 //! The templates and the scripts that run at installation lie in `cli/xtask/package/`.
 
+mod hypervisor;
 mod notices;
 mod stick;
 
@@ -12,7 +13,7 @@ use std::process::Command;
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use holm_release::version;
+use holm_release::{archive, version};
 
 use crate::process;
 use crate::workspace::{self, Programs};
@@ -24,7 +25,7 @@ const ROM_LICENSE: &str = "screen.rom.license";
 
 #[derive(Debug, Args)]
 pub struct Arguments {
-    /// Take `holm` and `holmd` from this folder instead of building them. The package gets their version.
+    /// Take `holm`, `holmd` and `holmd-shim` from this folder instead of building them. The package gets their version.
     #[arg(long, value_name = "FOLDER")]
     programs: Option<PathBuf>,
     /// Folder for the package.
@@ -33,15 +34,23 @@ pub struct Arguments {
     /// Version of the package and its programs [default: the version of Holm, and the time of the last commit].
     #[arg(long, value_parser = valid_version)]
     version: Option<String>,
-    /// Add `cloud-hypervisor` and `CLOUDHV.fd` from this folder to the release archive.
+    /// Take `cloud-hypervisor` and `CLOUDHV.fd` from this folder instead of downloading the tested ones.
     #[arg(long, value_name = "FOLDER")]
     hypervisor: Option<PathBuf>,
     /// Make the option ROM for screens from this `ovmf` package instead of downloading one.
     #[arg(long, value_name = "FILE")]
     screen_rom: Option<PathBuf>,
     /// Also build the installer image for a USB stick. This needs root, and downloads Debian.
-    #[arg(long, requires = "hypervisor")]
+    #[arg(long)]
     stick: bool,
+}
+
+/// The contents that all forms of a release share.
+#[derive(Clone, Copy)]
+struct Parts<'a> {
+    programs: &'a Programs,
+    rom: &'a Path,
+    hypervisor: &'a Path,
 }
 
 /// Builds the package, the tarball, the release archive and their checksums, and prints their paths.
@@ -54,6 +63,7 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.stick {
         stick::check()?;
     }
+    arguments.hypervisor.as_deref().map_or(Ok(()), hypervisor::check)?;
     let programs = match &arguments.programs {
         Some(folder) => workspace::released(Some(folder), workspace::Profile::Dist)?,
         None => {
@@ -71,24 +81,20 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
     let package = out.join(format!("holm_{version}_{}.deb", architecture.trim()));
     let tree = tempfile::tempdir()?;
     let rom = screen_rom(&programs, arguments.screen_rom.as_deref())?;
-    fill(&tree.path().join("usr"), "/usr", &programs, rom.path())?;
+    let hypervisor = hypervisor::provide(&programs, arguments.hypervisor.as_ref())?;
+    if programs.shim().is_none() {
+        eprintln!(
+            "warning: --programs has no `holmd-shim`, so each failover VM will lock all of `holmd` in memory"
+        );
+    }
+    let parts = Parts { programs: &programs, rom: rom.path(), hypervisor: hypervisor.path() };
+    fill(&tree.path().join("usr"), "/usr", parts)?;
     describe(tree.path(), &programs, &version, architecture.trim())?;
     let mut build = Command::new("dpkg-deb");
     process::capture(build.args(["--root-owner-group", "--build"]).arg(tree.path()).arg(&package))?;
-    let tarball =
-        tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), &programs, rom.path())?;
-    let release = release_archive(
-        &out,
-        &version,
-        &programs,
-        &tree.path().join("usr/share/doc/holm"),
-        rom.path(),
-        arguments.hypervisor.as_deref(),
-    )?;
-    let image = match &arguments.hypervisor {
-        Some(hypervisor) if arguments.stick => Some(stick::build(&out, &version, &package, hypervisor)?),
-        _ => None,
-    };
+    let tarball = tarball(&out, &format!("holm-{version}-linux-{}", std::env::consts::ARCH), parts)?;
+    let release = release_archive(&out, &version, parts, &tree.path().join("usr/share/doc/holm"))?;
+    let image = arguments.stick.then(|| stick::build(&out, &version, &package)).transpose()?;
     let files = [&package, &tarball, &release].into_iter().chain(&image);
     let names = files.map(|file| file.file_name().unwrap_or_default());
     let sums = out.join("SHA256SUMS");
@@ -131,40 +137,22 @@ fn screen_rom(programs: &Programs, from: Option<&Path>) -> anyhow::Result<tempfi
 }
 
 /// Packs the files for `/usr/local` below a folder `name`, and returns the archive's path.
-fn tarball(out: &Path, name: &str, programs: &Programs, rom: &Path) -> anyhow::Result<PathBuf> {
+fn tarball(out: &Path, name: &str, parts: Parts<'_>) -> anyhow::Result<PathBuf> {
     let (tree, file) = (tempfile::tempdir()?, out.join(format!("{name}.tar.gz")));
-    fill(&tree.path().join(name), "/usr/local", programs, rom)?;
+    fill(&tree.path().join(name), "/usr/local", parts)?;
     pack(tree.path(), name, "--gzip", &file).map(|()| file)
 }
 
 /// Packs the programs with their manifest and their `notices`, and returns the archive's path. `holm-release` reads it.
-fn release_archive(
-    out: &Path,
-    version: &str,
-    programs: &Programs,
-    notices: &Path,
-    rom: &Path,
-    hypervisor: Option<&Path>,
-) -> anyhow::Result<PathBuf> {
+fn release_archive(out: &Path, version: &str, parts: Parts<'_>, notices: &Path) -> anyhow::Result<PathBuf> {
     let (tree, name) = (tempfile::tempdir()?, format!("holm-{version}"));
     let (folder, file) = (tree.path().join(&name), out.join(format!("{name}.tar.zst")));
     let manifest = serde_json::json!({ "version": version, "architecture": std::env::consts::ARCH });
     put(&folder.join("manifest.json"), format!("{manifest:#}\n").as_bytes(), FILE)?;
-    let mut files =
-        vec![(programs.holm.clone(), folder.join("holm")), (programs.holmd.clone(), folder.join("holmd"))];
+    copy_programs(parts.programs, &folder)?;
     copy_files(notices, &folder.join("notices"))?;
-    // Not in `hypervisor`, because that folder is optional, and replaces the host's hypervisor.
-    copy_files(rom, &folder)?;
-    for name in ["cloud-hypervisor", "CLOUDHV.fd"] {
-        files.extend(hypervisor.map(|dir| (dir.join(name), folder.join("hypervisor").join(name))));
-    }
-    for (source, target) in files {
-        put(
-            &target,
-            &fs::read(&source).with_context(|| format!("cannot read {}", source.display()))?,
-            PROGRAM,
-        )?;
-    }
+    copy_files(parts.rom, &folder)?;
+    hypervisor::copy(parts.hypervisor, &folder.join(archive::HYPERVISOR_DIR))?;
     pack(tree.path(), &name, "--use-compress-program=zstd -15 -T0", &file)
         .context("the release archive needs the package zstd")?;
     Ok(file)
@@ -215,12 +203,14 @@ fn common_version(holm: &str, holmd: &str, wanted: Option<&str>) -> anyhow::Resu
 }
 
 /// Puts the files that will be installed in `prefix` below `tree`.
-fn fill(tree: &Path, prefix: &str, programs: &Programs, rom: &Path) -> anyhow::Result<()> {
+fn fill(tree: &Path, prefix: &str, Parts { programs, rom, hypervisor }: Parts<'_>) -> anyhow::Result<()> {
     let page_notices = process::capture(Command::new(&programs.holmd).arg("web-licenses"))
         .context("the package must include the web page")?;
+    copy_programs(programs, &tree.join("bin"))?;
+    hypervisor::copy(hypervisor, &tree.join(archive::PACKAGED_HYPERVISOR_DIR))?;
+    let hypervisor_notices = include_bytes!("../package/hypervisor-notices.txt");
+    put(&tree.join("share/doc/holm/hypervisor-notices.txt"), hypervisor_notices, FILE)?;
     for program in [&programs.holm, &programs.holmd] {
-        let name = program.file_name().context("a program has a name")?;
-        put(&tree.join("bin").join(name), &fs::read(program)?, PROGRAM)?;
         let pages = tree.join("share/man/man1");
         fs::create_dir_all(&pages)?;
         process::capture(Command::new(program).arg("manual").arg(&pages))?;
@@ -301,6 +291,13 @@ fn glibc(program: &[u8]) -> u32 {
         digits.fold(0, |number, digit| number * 10 + u32::from(digit - b'0'))
     });
     minor.max().unwrap_or(0)
+}
+
+fn copy_programs(programs: &Programs, to: &Path) -> anyhow::Result<()> {
+    for program in programs.all() {
+        put(&to.join(program.file_name().context("a program has a name")?), &fs::read(&program)?, PROGRAM)?;
+    }
+    Ok(())
 }
 
 fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {

@@ -39,6 +39,15 @@ impl Programs {
         };
         Ok(Self { holm: program("holm")?, holmd: program("holmd")? })
     }
+
+    pub fn all(&self) -> Vec<PathBuf> {
+        [self.holm.clone(), self.holmd.clone()].into_iter().chain(self.shim()).collect()
+    }
+
+    /// The shim's own program, which earlier releases lack.
+    pub fn shim(&self) -> Option<PathBuf> {
+        Some(self.holmd.with_file_name(holm_release::archive::SHIM)).filter(|path| path.is_file())
+    }
 }
 
 /// The folder of the workspace.
@@ -66,7 +75,9 @@ pub fn cargo(arguments: &[&str]) -> Command {
 /// When a program does not compile.
 pub fn build(profile: Profile) -> anyhow::Result<Programs> {
     match profile {
-        Profile::Dev => programs(["holm", "holmd"]).map(|[holm, holmd]| Programs { holm, holmd }),
+        Profile::Dev => {
+            programs(["holm", "holmd", "holmd-shim"]).map(|[holm, holmd, _]| Programs { holm, holmd })
+        }
         Profile::Release => shipped("release", None),
         Profile::Dist => shipped("dist", None),
     }

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Builds the installer image as root: `build.sh PACKAGE HYPERVISOR_FOLDER CACHE_FOLDER IMAGE`.
+# Builds the installer image as root: `build.sh PACKAGE CACHE_FOLDER IMAGE`.
 # Its third partition is both the installer's system and the template of each host's root file system.
 set -euo pipefail
 umask 022
 export LC_ALL=C.UTF-8 PATH=$PATH:/usr/sbin:/sbin
 sources=$(cd "$(dirname "$0")" && pwd)
-package=$1 hypervisor=$2 cache=$(realpath -m "$3") image=$4
+package=$1 cache=$(realpath -m "$2") image=$3
+host_files=$sources/../../../node/systemd/stick
 work=$cache/work
 root=$work/root
 
@@ -27,19 +28,17 @@ inside() {
 }
 
 add_holm() {
-    install -m 755 "$hypervisor/cloud-hypervisor" "$root/usr/local/bin/"
-    install -D -m 644 "$hypervisor/CLOUDHV.fd" "$root/usr/local/share/cloud-hypervisor/CLOUDHV.fd"
-    inside cloud-hypervisor --version
     cp "$package" "$root/tmp/holm.deb"
     inside dpkg --force-unsafe-io --install /tmp/holm.deb >/dev/null
     rm "$root/tmp/holm.deb"
+    inside /usr/lib/holm/hypervisor/cloud-hypervisor --version
 }
 
 configure() {
     local unit
     cp -r --no-preserve=mode "$sources/etc" "$root/"
-    install -D -m 755 -t "$root/usr/local/lib/holm" "$sources"/{installer,host}/*
-    install -m 644 -t "$root/etc/systemd/system" "$sources"/units/*
+    install -D -m 755 -t "$root/usr/local/lib/holm" "$sources"/installer/* "$host_files"/[!h]*
+    install -m 644 -t "$root/etc/systemd/system" "$sources/holm-install.service" "$host_files"/holm-*
     for unit in holmd holm-spare; do
         printf '[Service]\nEnvironmentFile=-/etc/holm/proxy\n' |
             install -D -m 644 /dev/stdin "$root/etc/systemd/system/$unit.service.d/proxy.conf"

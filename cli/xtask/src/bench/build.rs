@@ -17,6 +17,7 @@ pub enum Target {
 pub const XTASK: Target = Target::Bin("xtask");
 pub const HOLM: Target = Target::Bin("holm");
 pub const HOLMD: Target = Target::Bin("holmd");
+const SHIM: Target = Target::Bin("holmd-shim");
 pub const SIMULATION: Target = Target::Bin("holm-sim");
 pub const STAND_IN: Target = Target::Bin("stand-in-vmm");
 pub const PLACEMENT: Target = Target::Example("placement_bench");
@@ -63,6 +64,7 @@ impl Build {
             // Any example enables the features of development dependencies. With one in every build, another choice of parts
             // compiles no library again.
             missing.push(PLACEMENT);
+            missing.extend(missing.contains(&HOLMD).then_some(SHIM));
             missing.sort_unstable();
             missing.dedup();
             let mut arguments = vec!["build", "--workspace", "--profile", "dist"];

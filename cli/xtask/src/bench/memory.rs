@@ -40,12 +40,18 @@ pub fn shims(cluster: &DevCluster) -> anyhow::Result<Vec<Measurement>> {
         let memory = of.map(|process| Ok(memory_of(process.pid)?.private)).collect::<anyhow::Result<_>>()?;
         Sample::new(memory).context("no such process")
     };
-    let shims = private(&|command| command.split(' ').nth(1) == Some("shim"))?;
+    let is_shim = |command: &str| command.contains("shim --dir");
+    let shims = private(&is_shim)?;
+    // A shim with a lease locks all of these pages, which the shims of a host share.
+    let shim = processes.iter().find(|process| is_shim(&process.command)).context("no shim runs")?;
+    let program = procfs::process::Process::new(shim.pid)?.status()?;
+    let locked_kib = program.vmexe.unwrap_or(0) + program.vmlib.unwrap_or(0);
     let vmms = private(&|command| {
         command.split(' ').next().is_some_and(|program| program.ends_with("cloud-hypervisor"))
     })?;
     Ok(vec![
         Measurement::spread("shim memory", "MiB private", &shims, "target < 3"),
+        Measurement::number("code that the shims lock together", "MiB", locked_kib as f64 / 1024.0, ""),
         Measurement::spread("VMM memory, guest included", "MiB private", &vmms, "Cloud Hypervisor's own"),
     ])
 }

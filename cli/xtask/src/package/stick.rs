@@ -27,10 +27,10 @@ pub fn check() -> anyhow::Result<()> {
 }
 
 /// Builds the image in `out`, and returns its path.
-pub fn build(out: &Path, version: &str, package: &Path, hypervisor: &Path) -> anyhow::Result<PathBuf> {
+pub fn build(out: &Path, version: &str, package: &Path) -> anyhow::Result<PathBuf> {
     let image = out.join(format!("holm-{version}.img"));
     let cache = workspace::root().join("target/stick");
     let mut script = Command::new(workspace::root().join("cli/xtask/stick/build.sh"));
-    process::show(script.arg(package).arg(hypervisor).arg(cache).arg(&image))?;
+    process::show(script.arg(package).arg(cache).arg(&image))?;
     Ok(image)
 }
