@@ -3,7 +3,7 @@
 # signature to FOLDER, and the public key to FOLDER/lab.pub. Each run has a new key, whose private part is not kept.
 #
 #   NAME      VERSION  CONTENTS
-#   good      99.0.1   `holm` and `holmd` from the folder PROGRAMS, stripped
+#   good      99.0.1   Holm's programs from the folder PROGRAMS, stripped, and its `cloud-hypervisor`
 #   crashing  99.0.2   as `thin`, but the daemon exits at once on a host that runs a guest
 #   hanging   99.0.3   as `thin`, but the daemon never starts to work on such a host
 #   thin      99.0.4   scripts that execute the programs in /usr/local/bin, so an emulated host has almost nothing to unpack
@@ -39,8 +39,10 @@ pack() {
 
 mkdir -p "$work/good"
 minisign -G -W -p "$folder/lab.pub" -s "$work/key" >/dev/null
-strip -o "$work/good/holm" "$programs/holm"
-strip -o "$work/good/holmd" "$programs/holmd"
+for program in "$programs"/holm*; do
+    strip -o "$work/good/${program##*/}" "$program"
+done
+install -D "$programs/cloud-hypervisor" "$work/good/hypervisor/cloud-hypervisor"
 wrappers crashing 'exit 1'
 wrappers hanging 'exec sleep infinity'
 wrappers thin

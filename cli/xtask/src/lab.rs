@@ -95,9 +95,8 @@ pub fn run(arguments: &Arguments) -> anyhow::Result<()> {
         if arguments.programs.is_none() {
             step("Building holmd and holm");
         }
-        let Programs { holm, holmd } =
-            workspace::released(arguments.programs.as_deref(), workspace::Profile::Release)?;
-        programs.extend([holm, holmd]);
+        programs
+            .extend(workspace::released(arguments.programs.as_deref(), workspace::Profile::Release)?.all());
     }
     let image = store.part(match arguments.image {
         _ if needs.busybox => Part::Busybox,
@@ -173,7 +172,7 @@ fn run_benchmark(
     run: impl FnOnce(&Job, &Path, &Store) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let script = scripts().join("benchmarks").join(name).with_extension("sh");
-    let programs = [tools::check()?, programs.holm.clone(), programs.holmd.clone()];
+    let programs = [vec![tools::check()?], programs.all()].concat();
     let store = Store::open()?;
     let needs = Needs::read(&script)?;
     let images = store.part(match needs {

@@ -6,8 +6,8 @@ source /lab/proof.sh
 
 vmm=$(command -v cloud-hypervisor)
 releases=/srv/mirror/cloud-hypervisor/releases/download
-mkdir -p "$releases/v53.0" /srv/bin
-cp "$vmm" "$releases/v53.0/cloud-hypervisor-static"
+mkdir -p "$releases/v55.0" /srv/bin
+cp "$vmm" "$releases/v55.0/cloud-hypervisor-static"
 cp "$(command -v holm)" "$(command -v holmd)" /srv/bin
 [ ! -e xtask ] || install xtask /srv/bin
 busybox httpd -p 127.0.0.1:8080 -h /srv/mirror

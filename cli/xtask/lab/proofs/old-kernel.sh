@@ -1,31 +1,57 @@
 #!/bin/bash
-# On a kernel before Linux 6.2, which lacks the Landlock that Cloud Hypervisor needs, VMs run without it, and the node
-# reports that. They are still confined.
-# needs: linux-6.1 real-time
+# Linux 6.1 cannot run Cloud Hypervisor v55.0. A new node there starts no VM, and names the kernel to install.
+#
+# With `--file holmd --file cloud-hypervisor`, of 0.7.0 and v53.0, a node of that release then upgrades to an archive under a running guest.
+# It keeps its hypervisor, reports that, and still starts VMs. They are confined, although the kernel lacks Landlock.
+# needs: linux-6.1 releases
 source /lab/proof.sh
 
 explain() {
-    holm vm show hello || true
+    holm node show host1 || true
+    holm check || true
     tail -n 15 /lab/out/holmd.log
 }
 
-node_is_up() {
-    holm node show host1 -o json | jq -e .up
+shows() {
+    grep -F -- "$1" <<<"$("${@:2}" 2>&1)"
+}
+
+start_vm() {
+    run holm vm create "$1" --image tiny --memory 64M || fail "no VM"
+    until_so 60 "the guest of $1 runs" has_printed "$1" 'Holm test guest'
 }
 
 run uname -r
-run cat /sys/kernel/security/lsm
-echo
 start_node
-until_so 120 "the node is up" node_is_up
-run holm node show host1 | tee /root/node
-grep -q 'Landlock needs Linux 6.2 or later' /root/node || fail "the node does not name what it lacks"
+daemon=$!
+until_so 120 "the node names the kernel" shows 'needs Linux 6.8 or later' holm check
 run holm check || true
-
 import_tiny_guest
-run holm vm create hello --image tiny --memory 64M || fail "no VM"
-run holm vm log hello
-holm vm log hello | grep -q 'Holm test guest' || fail "the guest does not run"
+! run holm vm create refused --image tiny --memory 64M || fail "a VM was started"
+[ -f holmd ] || exit 0
+
+kill $daemon
+wait $daemon
+rm -r /var/lib/holm
+install -m 755 holmd cloud-hypervisor /lab/bin/holm /usr/local/bin/
+install -D -m 644 /lab/releases/lab.pub /etc/holm/release-keys/lab.pub
+PATH=${PATH#/lab/bin:}
+run holmd --version
+run holmd init --cluster lab --name host1
+while sleep 1; do HOLMD_SUPERVISED=true holmd run >>/lab/out/holmd.log 2>&1 || true; done &
+until_so 300 "the earlier release responds" holm node list
+import_tiny_guest
+start_vm first
+vmm=$(vmm_pids)
+
+run holm cluster upgrade --to /lab/releases/good.tar.zst --settle 2s --soak 2s || fail "the release was not installed"
+same "the guest's VMM" "$(vmm_pids)" "$vmm"
+same "the link to the release's hypervisor" "$(readlink /opt/holm/hypervisor || echo none)" none
+until_so 120 "the node names the kernel" shows 'needs Linux 6.8 or later' holm check
+run holm check || true
+shows "VM first runs on Cloud Hypervisor v53.0" holm check || fail "the guest of the earlier release is not named"
+shows 'Landlock needs Linux 6.2 or later' holm node show host1 || fail "the node does not name what it lacks"
+start_vm second
+run holm vm reboot first --hard
 vmms_are_confined
-run holm vm list
-run holm vm delete hello
+no_differences

@@ -64,7 +64,7 @@ late_address() {
 }
 
 before_the_reboot() {
-    run install -m 755 /lab/bin/holmd /lab/bin/holm /lab/bin/cloud-hypervisor /usr/local/bin/
+    run install -m 755 /lab/bin/* /usr/local/bin/
     run install -m 644 /lab/units/*.service /etc/systemd/system/
     mkdir -p /var/log/journal
     systemctl restart systemd-journald

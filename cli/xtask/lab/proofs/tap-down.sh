@@ -1,5 +1,6 @@
 #!/bin/bash
-# A Linux guest answers pings again after its tap was down, which ends the interface's worker in Cloud Hypervisor:
+# A Linux guest answers pings again after its tap was down, and can be paused. Before v55.0, the failure ends the interface's worker in
+# Cloud Hypervisor. With such a release on PATH, the proof checks the workaround:
 # - the interface is replaced in the same PCI slot, without a reboot, also if the daemon was not running;
 # - the guest can be paused afterwards, and keeps the interface through a reboot;
 # - the fourth failure within ten minutes is reported, and a pause, which would hang, is refused.
@@ -77,6 +78,25 @@ until_so 300 "the guest answers" answers
 identity='cat /proc/sys/kernel/random/boot_id; readlink -f /sys/class/net/eth0/device/..'
 before=$(inside "$identity")
 keep_sending
+
+has_dropped_since() {
+    ip link set "$tap" down
+    (($(<"/sys/class/net/$tap/statistics/rx_dropped") > $1))
+}
+if (($(cloud-hypervisor --version | sed -n '1s/.* v\([0-9]*\).*/\1/p') >= 55)); then
+    for failure in 1 2 3 4; do
+        until_so 120 "the tap has refused a frame" has_dropped_since "$(<"/sys/class/net/$tap/statistics/rx_dropped")"
+        ip link set "$tap" up
+        until_so 120 "the guest answers after failure $failure" answers
+    done
+    same "workers that have ended" "$(deaths)" 0
+    same "boot and PCI slot" "$(inside "$identity")" "$before"
+    run holm vm pause till
+    run holm vm resume till
+    until_so 60 "the guest answers after a pause" answers
+    no_differences
+    exit
+fi
 
 break_interface
 run grep NEEDS_RESET "/var/lib/holm/vms/$id/vmm.log"

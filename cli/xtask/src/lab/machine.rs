@@ -228,6 +228,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
     }
     let units: Vec<PathBuf> = fs::read_dir(workspace::root().join("node/systemd"))?
         .map(|entry| Ok(entry?.path()))
+        .filter(|path| !path.as_ref().is_ok_and(|it: &PathBuf| it.is_dir()))
         .collect::<anyhow::Result<_>>()?;
     let start = shared.join("start");
     fs::copy(scripts().join("start"), &start)?;

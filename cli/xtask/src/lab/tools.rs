@@ -37,7 +37,7 @@ pub fn check() -> anyhow::Result<PathBuf> {
         bail!("the lab needs more programs. Run `apt-get install {}`", missing.join(" "));
     }
     find("cloud-hypervisor").context(
-        "the lab needs `cloud-hypervisor` v53 or later on PATH. See https://www.cloudhypervisor.org/",
+        "the lab needs `cloud-hypervisor` v55 or later on PATH. See https://www.cloudhypervisor.org/",
     )
 }
 
