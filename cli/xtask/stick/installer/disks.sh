@@ -37,13 +37,13 @@ is_suitable() {
     is_internal "$1" && (($(property "$1" SIZE) >= minimum_bytes))
 }
 
-# explain_missing_disks [PCI_DEVICES]: prints the likely cause if no internal disk is visible.
+# explain_missing_disks PCI_DEVICES: prints the likely cause if no internal disk is visible.
 explain_missing_disks() {
     local disk
     for disk in $(disks); do
         ! is_internal "$disk" || return 0
     done
-    if grep -qs '^0x0104' "${1:-/sys/bus/pci/devices}"/*/class; then
+    if grep -qs '^0x0104' "$1"/*/class; then
         echo "No internal disk is visible, and the disk controller is in RAID mode."
     else
         echo "No internal disk is visible. Check its cables. The RAID mode of the firmware can also hide it."
