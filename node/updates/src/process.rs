@@ -1,4 +1,4 @@
-//! Runs the host's programs. Their output goes to files, so that they survive the end of the daemon.
+//! Runs the host's programs. Their output goes to files, so that they can survive the end of the daemon.
 
 use std::fs::File;
 use std::io::{self, Read, Seek};
@@ -20,8 +20,10 @@ const QUERY_LIMIT: Duration = Duration::from_secs(300);
 /// Returns true when the work is no longer wanted.
 pub type Interrupt<'a> = &'a dyn Fn() -> bool;
 
-/// Runs a program that changes nothing, and returns its output.
+/// Runs a program that changes nothing, and returns its output. It ends with the daemon, because apt can compute for many seconds.
 pub fn query(command: &mut Command) -> Result<String, Error> {
+    // SAFETY: the closure makes one system call, and allocates nothing.
+    unsafe { command.pre_exec(|| Ok(nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?)) };
     let began = Instant::now();
     match run(command, &|| began.elapsed() > QUERY_LIMIT) {
         Err(Error::Interrupted) => {
@@ -85,4 +87,16 @@ fn failure(command: &Command, cause: String) -> Error {
     // A command that was written as one string has its arguments here.
     let program = command.get_program().to_string_lossy().split(' ').take(1).collect();
     Error::Program { program, cause }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_query_ends_with_the_daemon() {
+        let is_tied = |dump: Result<String, Error>| dump.unwrap().contains("Parent death signal: KILL");
+        assert!(is_tied(query(Command::new("setpriv").arg("--dump"))));
+        assert!(!is_tied(run(Command::new("setpriv").arg("--dump"), &|| false)));
+    }
 }
