@@ -85,6 +85,7 @@ impl Machine {
             .env_clear()
             .env("HOME", self.dir.join("home"))
             .env("USER", "root")
+            .env("HOLMD_SIMULATE_DISKS", "true")
             .env(
                 "PATH",
                 format!("{}:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", self.dir.join("tools").display()),

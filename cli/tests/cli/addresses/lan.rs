@@ -119,6 +119,7 @@ impl Lan {
         command
             .env("HOLMD_HARDWARE_DIR", &dir)
             .env("HOLMD_ADDRESS_WAIT", "3s")
+            .env("HOLMD_SIMULATE_DISKS", "true")
             .env("HOLMD_HYPERVISOR", "simulated");
         if let Some(vmm) = &self.vmm {
             command.env("HOLMD_HYPERVISOR", "cloud-hypervisor").env("PATH", vmm.search_path());

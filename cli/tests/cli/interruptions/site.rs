@@ -169,7 +169,7 @@ impl Site {
         command.args(["run", "--hypervisor", "simulated"]);
         command.arg("--data-dir").arg(self.path_of(node, "data_dir"));
         command.arg("--run-dir").arg(self.path_of(node, "run_dir"));
-        command.env_clear().env("HOLMD_NETWORKS", "false");
+        command.env_clear().env("HOLMD_NETWORKS", "false").env("HOLMD_SIMULATE_DISKS", "true");
         command.envs(std::env::var_os("PATH").map(|path| ("PATH", path)));
         command.stderr(File::options().append(true).open(self.path_of(node, "log")).unwrap());
         self.restarted.insert(node, Process::start(&mut command));
