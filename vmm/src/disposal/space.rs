@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use holm_model::TrashId;
@@ -84,7 +84,8 @@ pub fn keep_ballast(root: &Path) -> io::Result<()> {
     {
         return Ok(());
     }
-    Ok(fallocate(File::create(path)?, FallocateFlags::empty(), 0, BALLAST_BYTES.cast_signed())?)
+    let file = File::options().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+    Ok(fallocate(file, FallocateFlags::empty(), 0, BALLAST_BYTES.cast_signed())?)
 }
 
 pub(super) fn drop_ballast(root: &Path) {
