@@ -52,6 +52,12 @@ async fn end(mut cluster: Cluster, mut client: Client) -> Result<()> {
     Ok(())
 }
 
+/// By default, Holm would restart the VM `a` after a failure.
+async fn create_without_restarts(client: &mut Client) -> Result<Vm> {
+    let body = json!({"name": "a", "image": "guest", "flavor": "tiny", "restart_policy": "never"});
+    client.post("/v1/vms", body).await
+}
+
 async fn log(client: &mut Client, vm: &str) -> Result<String> {
     let log = client.raw(Call::get(format!("/v1/vms/{vm}/log"))).await?;
     Ok(String::from_utf8_lossy(&log.body).into_owned())
@@ -124,7 +130,7 @@ async fn a_guest_that_resets_in_a_loop_is_in_error_with_the_reason() -> Result<(
         return Ok(());
     }
     let (cluster, mut client) = cluster("reset").await?;
-    client.create_vm("a", "guest").await?;
+    create_without_restarts(&mut client).await?;
     let vm = wait_ended(&cluster, "a", VmStatus::Error).await?;
     assert!(reason(&vm).contains("is in a reset loop"), "{:?}", vm.fault);
     assert_eq!(cluster.vmms(), []);
@@ -137,7 +143,7 @@ async fn a_vmm_that_is_killed_leaves_an_error_and_starts_again_when_asked() -> R
         return Ok(());
     }
     let (cluster, mut client) = cluster("banner").await?;
-    client.create_vm("a", "guest").await?;
+    create_without_restarts(&mut client).await?;
     client.wait_status("a", VmStatus::Active, LIMIT).await?;
     cluster.vmms().first().expect("one VMM runs").kill()?;
     let vm = wait_ended(&cluster, "a", VmStatus::Error).await?;

@@ -85,7 +85,9 @@ async fn nat_network_reaches_no_web_port() {
     let scratch = tempfile::tempdir().expect("temporary directory");
     let node = Daemon::first_real(&scratch.path().join("holmd"), configure).await;
     node.make_guest().await;
-    let network = json!({"name": "shop", "subnet": "10.90.0.0/24", "ipv6": true, "subnet6": "fd00:90::/64"});
+    // An allowance does not apply while its port is that of the web name.
+    let allow = [OTHER_PORT, PORT].map(|port| format!("host:{port}"));
+    let network = json!({"name": "shop", "subnet": "10.90.0.0/24", "ipv6": true, "subnet6": "fd00:90::/64", "allow": allow});
     node.post("/v1/networks", network).await.expect(201);
     let vm = json!({"name": "till", "flavor": "tiny", "image": "guest", "networks": [{"network": "shop"}]});
     node.post("/v1/vms", vm).await.expect(202);
