@@ -130,7 +130,7 @@ mod tests {
         let folder = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../systemd")).unwrap();
         let mut names: Vec<_> =
             folder.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
-        names.retain(|name| name != "README.md");
+        names.retain(|name| !["README.md", "shipped.txt", "stick"].contains(&name.as_str()));
         names.sort();
         assert_eq!(names, FILES.iter().map(|(name, _)| *name).collect::<Vec<_>>());
     }

@@ -83,7 +83,7 @@ mod tests {
         let plain = vm_config(&spec, dir, None, None, false);
         assert_eq!(ids(&plain), ["root", "boot-helper", "iso", "second-iso"]);
         let text = serde_json::to_string(&plain).unwrap();
-        assert!(!text.contains("shared") && !text.contains("user_devices"), "{text}");
+        assert!(text.contains(r#""shared":false"#) && !text.contains("user_devices"), "{text}");
         assert_eq!(ids(&plain.with_screen(dir).unwrap()), ["root", "boot-helper"]);
 
         for (volumes, fits) in [(26, true), (27, false)] {
