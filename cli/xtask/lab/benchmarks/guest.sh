@@ -66,8 +66,8 @@ boots() {
 
 cloud_hypervisor() {
     exec cloud-hypervisor --kernel "$images/vmlinuz" --initramfs "$images/initrd" --cmdline "$cmdline address=$on_tap" \
-        --cpus boot=1 --memory "size=${memory_mib}M" --disk "path=$disk,image_type=raw" --net tap=bench0 \
-        --console off --serial tty >>vmm.log 2>&1
+        --cpus boot=1 --memory "size=${memory_mib}M" --disk "path=$disk,image_type=raw" \
+        --net tap=bench0,offload_csum=on,offload_tso=on,offload_ufo=on --console off --serial tty >>vmm.log 2>&1
 }
 
 # The defaults of Proxmox VE 8 for a new VM, without its display, USB and balloon. Only QEMU bypasses the host's cache.
@@ -167,7 +167,8 @@ ip link set bench0 mtu 1450 up
 holmd init --cluster bench --name host1
 holmd run >>"$out/holmd.log" 2>&1 &
 until_so 300 "holmd responds" holm node list
-holm network create bench --subnet 10.77.0.0/24
+# An encrypted network has a smaller MTU than the guest sets.
+holm network create bench --subnet 10.77.0.0/24 --encryption off
 holm image import "$images/vmlinuz" --name linux
 holm image import "$images/initrd" --name initrd
 holm image import "$images/root.img" --name root
