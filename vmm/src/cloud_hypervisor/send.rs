@@ -20,7 +20,7 @@ use super::{CloudHypervisor, moving_screen, pause_limit, reconfigure};
 use crate::hypervisor::{Error, ExitCause, InstanceState, Observation, Outgoing, SendOptions};
 use crate::link::Link;
 use crate::migration::channel::{Message, Offer, STEP_PATIENCE, ToDestination, failure, within};
-use crate::migration::memory::{self, Chunk, PAUSE_MARGIN, Passes};
+use crate::migration::memory::{self, Chunk, PART_BYTES, PAUSE_MARGIN, Passes};
 use crate::shim::client::{self, Connection, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::shim::vmm_log::VmmLog;
@@ -52,6 +52,7 @@ struct Sender {
     record: ShimRecord,
     vmm: Handle,
     pause_limit: Duration,
+    memory_bytes: u64,
     /// The writable shared volumes whose data may be in this host's page cache.
     cached_volumes: Vec<PathBuf>,
     destination: ToDestination,
@@ -68,6 +69,42 @@ enum Stage {
     Config,
     /// The guest is paused, and this is the state of its devices.
     State(Vec<u8>),
+}
+
+/// One pass over the guest's memory, as far as it has come.
+struct Pass {
+    is_first: bool,
+    began: Instant,
+    /// The size of a later pass is known only at its end.
+    total_bytes: u64,
+    done_bytes: u64,
+    /// The bytes without the skipped zeros, and the time that the link has needed for them.
+    sent_bytes: u64,
+    on_link: Duration,
+}
+
+impl Pass {
+    fn new(is_first: bool, total_bytes: u64) -> Self {
+        Self {
+            is_first,
+            began: Instant::now(),
+            total_bytes,
+            done_bytes: 0,
+            sent_bytes: 0,
+            on_link: Duration::ZERO,
+        }
+    }
+
+    /// How much longer the pass must appear to take.
+    fn missing(&self, limit: Duration) -> Duration {
+        let wanted = memory::first_pass_duration(self.total_bytes, self.sent_bytes, self.on_link, limit);
+        if self.is_first { wanted.saturating_sub(self.began.elapsed()) } else { Duration::ZERO }
+    }
+
+    fn note_sent(&mut self, payload: &[u8], since: Instant) {
+        self.sent_bytes += payload.len() as u64;
+        self.on_link += since.elapsed();
+    }
 }
 
 /// Why the relay has stopped.
@@ -132,6 +169,7 @@ impl CloudHypervisor {
             record,
             vmm,
             pause_limit: Duration::from_millis(options.downtime_ms),
+            memory_bytes: run.hardware().memory_mib << 20,
             cached_volumes: cached.map(|volume| volume.path.clone()).collect(),
             stage: None,
             _sending: sending,
@@ -218,6 +256,7 @@ impl Sender {
 
     async fn relay_memory(&mut self, mut stream: Stream, progress: &Progress) -> Result<(), Setback> {
         let (mut passes, shim_socket) = (Passes::default(), self.record.control_socket.clone());
+        let (mut pass, mut ended) = (Pass::new(true, 0), Instant::now());
         let mut previous: Option<(u64, Duration)> = None;
         loop {
             stream.confirm().await?;
@@ -232,62 +271,63 @@ impl Sender {
                 return Ok(());
             }
             let table = memory::parse_table(&payload);
-            let (ranges, total_bytes) = table.ok_or_else(|| io::Error::other("malformed table of memory"))?;
-            passes.begin(total_bytes).map_err(failure)?;
-            progress.done_bytes.store(0, Ordering::Relaxed);
-            progress.total_bytes.store(total_bytes, Ordering::Relaxed);
-            let began = Instant::now();
-            let estimate =
-                previous.map(|(bytes, time)| time.mul_f64(total_bytes as f64 / bytes.max(1) as f64));
+            let (ranges, bytes) = table.ok_or_else(|| io::Error::other("malformed table of memory"))?;
+            let place = passes.add(&ranges, bytes).map_err(failure)?;
+            if place.begins_pass {
+                previous = (!place.is_in_first_pass).then(|| (pass.done_bytes, ended - pass.began));
+                let has_all = place.is_in_first_pass && bytes == PART_BYTES;
+                pass = Pass::new(place.is_in_first_pass, if has_all { self.memory_bytes } else { 0 });
+            }
+            pass.total_bytes = pass.total_bytes.max(pass.done_bytes + bytes);
+            progress.done_bytes.store(pass.done_bytes, Ordering::Relaxed);
+            progress.total_bytes.store(pass.total_bytes, Ordering::Relaxed);
+            let estimate = previous.map(|(before, time)| time.mul_f64(bytes as f64 / before.max(1) as f64));
             let overrun = pause_limit::overrun(&shim_socket, self.pause_limit, estimate);
             tokio::select! {
-                relayed = self.relay_pass(&mut stream, &ranges, passes.is_first(), progress) => relayed?,
+                relayed = self.relay_part(&mut stream, &ranges, &mut pass, progress) => relayed?,
                 error = overrun => return Err(error.into()),
             }
-            previous = Some((total_bytes, began.elapsed()));
+            ended = Instant::now();
         }
     }
 
-    /// Returns when the whole pass has arrived.
-    async fn relay_pass(
+    /// Returns when the whole part has arrived.
+    async fn relay_part(
         &mut self,
         stream: &mut Stream,
         ranges: &[memory::Range],
-        is_first: bool,
+        pass: &mut Pass,
         progress: &Progress,
     ) -> Result<(), Setback> {
-        let (mut buffer, mut chunk) = (vec![0; CHUNK_BYTES], Chunk::default());
-        let (mut sent_bytes, mut on_link, mut posted) = (0, Duration::ZERO, Instant::now());
-        let (began, total_bytes) = (Instant::now(), ranges.iter().map(|range| range.bytes).sum());
-        let (mut left_bytes, limit) = (total_bytes, self.pause_limit);
-        let missing = |sent_bytes, on_link| match is_first {
-            true => memory::first_pass_duration(total_bytes, sent_bytes, on_link, limit)
-                .saturating_sub(began.elapsed()),
-            false => Duration::ZERO,
-        };
+        let (mut buffer, mut chunk, mut posted) = (vec![0; CHUNK_BYTES], Chunk::default(), Instant::now());
         for range in ranges {
             for offset in (0..range.bytes).step_by(CHUNK_BYTES) {
                 let piece_bytes = (range.bytes - offset).min(CHUNK_BYTES as u64);
                 let memory = &mut buffer[..piece_bytes as usize];
                 stream.read(memory).await?;
-                chunk.add(range.address + offset, memory, is_first);
+                chunk.add(range.address + offset, memory, pass.is_first);
                 progress.done_bytes.fetch_add(piece_bytes, Ordering::Relaxed);
-                left_bytes -= piece_bytes;
+                pass.done_bytes += piece_bytes;
                 if chunk.content_bytes() >= CHUNK_BYTES || posted.elapsed() >= SILENCE_LIMIT {
                     let ((ranges, payload), began) = (std::mem::take(&mut chunk).encode(), Instant::now());
                     self.destination.post(&Message::Memory { ranges }, &payload).await?;
                     posted = Instant::now();
-                    (sent_bytes, on_link) = (sent_bytes + payload.len() as u64, on_link + (posted - began));
+                    pass.note_sent(&payload, began);
                 }
-                let missing = missing(sent_bytes, on_link);
-                self.delay(memory::delay_after_piece(missing, piece_bytes, left_bytes, total_bytes)).await?;
+                let (missing, left_bytes) =
+                    (pass.missing(self.pause_limit), pass.total_bytes - pass.done_bytes);
+                self.delay(memory::delay_after_piece(missing, piece_bytes, left_bytes, pass.total_bytes))
+                    .await?;
             }
         }
-        let ((ranges, payload), posted) = (chunk.encode(), Instant::now());
+        let ((ranges, payload), began) = (chunk.encode(), Instant::now());
         self.destination.call(&Message::Memory { ranges }, &payload).await?;
+        pass.note_sent(&payload, began);
         // Only now is the link's rate known for a pass that has fitted into its buffers.
-        let rest = missing(sent_bytes + payload.len() as u64, on_link + posted.elapsed());
-        Ok(self.delay(rest.min(memory::DELAY_MAX)).await?)
+        if pass.done_bytes == pass.total_bytes {
+            self.delay(pass.missing(self.pause_limit).min(memory::DELAY_MAX)).await?;
+        }
+        Ok(())
     }
 
     /// Waits without a silence on the link. A delay below the timer's precision is left to the later ones.

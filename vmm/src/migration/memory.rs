@@ -1,7 +1,10 @@
 //! The decisions about a guest's memory, without I/O: which pages are sent, and when the passes are given up.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The VMM sends a pass in parts of this size, and then the rest.
+pub const PART_BYTES: u64 = 64 << 20;
 const PAGE_BYTES: usize = 4096;
 /// The size of an entry in a table of ranges.
 pub const RANGE_BYTES: usize = 16;
@@ -108,21 +111,52 @@ pub fn delay_after_piece(missing: Duration, piece_bytes: u64, left_bytes: u64, t
     missing.mul_f64(piece_bytes as f64 / (piece_bytes + left_bytes) as f64).min(DELAY_MAX)
 }
 
-/// Counts the passes of one migration.
+/// Finds and counts the passes of one migration. The VMM does not mark their ends.
 #[derive(Default)]
 pub struct Passes {
+    /// The passes whose size is known.
     count: u32,
     smallest_bytes: Option<u64>,
     stalled: u32,
+    /// The end of each range by its address, while the pass can have further parts.
+    open: BTreeMap<u64, u64>,
+}
+
+/// The place of a part in its migration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Place {
+    pub begins_pass: bool,
+    /// None of the part's addresses has been sent before.
+    pub is_in_first_pass: bool,
 }
 
 impl Passes {
-    pub fn is_first(&self) -> bool {
-        self.count == 1
+    /// Places the next part, or returns the reason to give up. A pass has no address twice.
+    pub fn add(&mut self, ranges: &[Range], bytes: u64) -> Result<Place, String> {
+        let is_repeated = |range: &Range| {
+            self.open
+                .range(..range.address + range.bytes)
+                .next_back()
+                .is_some_and(|(_, end)| *end > range.address)
+        };
+        if ranges.iter().any(is_repeated) {
+            self.close()?;
+        }
+        let place = Place { begins_pass: self.open.is_empty(), is_in_first_pass: self.count == 0 };
+        self.open.extend(ranges.iter().map(|range| (range.address, range.address + range.bytes)));
+        if bytes != PART_BYTES {
+            self.close()?;
+        }
+        Ok(place)
+    }
+
+    fn close(&mut self) -> Result<(), String> {
+        let bytes = std::mem::take(&mut self.open).into_iter().map(|(address, end)| end - address).sum();
+        self.judge(bytes)
     }
 
     /// Counts a pass, or returns the reason to give up.
-    pub fn begin(&mut self, bytes: u64) -> Result<(), String> {
+    fn judge(&mut self, bytes: u64) -> Result<(), String> {
         if self.smallest_bytes.is_none_or(|smallest| bytes < smallest - smallest / 10) {
             (self.smallest_bytes, self.stalled) = (Some(bytes), 0);
         } else {
@@ -180,9 +214,24 @@ mod tests {
     fn passes_end_when_they_stall_or_are_too_many() {
         let allowed = |shrink: f64| {
             let mut passes = Passes::default();
-            (0..100).take_while(|pass| passes.begin((1e12 * shrink.powi(*pass)) as u64).is_ok()).count()
+            (0..100).take_while(|pass| passes.judge((1e12 * shrink.powi(*pass)) as u64).is_ok()).count()
         };
         assert_eq!((allowed(1.0), allowed(0.8)), (11, 30));
+    }
+
+    #[test]
+    fn parts_of_a_large_guest_are_one_pass() {
+        let mut passes = Passes::default();
+        let mut add = |part: u64, bytes: u64| {
+            let place = passes.add(&[Range { address: part * PART_BYTES, bytes }], bytes).expect("no stall");
+            (place.begins_pass, place.is_in_first_pass)
+        };
+        for part in 0..256 {
+            assert_eq!(add(part, PART_BYTES), (part == 0, true));
+        }
+        assert_eq!(add(255, PART_BYTES), (true, false));
+        assert_eq!(add(3, 4096), (false, false));
+        assert_eq!(add(7, 4096), (true, false));
     }
 
     #[test]
