@@ -27,7 +27,9 @@ daemon=$!
 until_so 120 "the node names the kernel" shows 'needs Linux 6.8 or later' holm check
 run holm check || true
 import_tiny_guest
-! run holm vm create refused --image tiny --memory 64M || fail "a VM was started"
+run holm vm create waiting --image tiny --memory 64M --no-wait
+until_so 60 "the VM waits for that kernel" shows 'needs Linux 6.8 or later' holm vm explain waiting
+! vmm_pids || fail "a VM was started"
 [ -f holmd ] || exit 0
 
 kill $daemon
