@@ -43,7 +43,7 @@ install_files() {
     sed -i '/^# Holm has refused/d; /^RestartPrevent/d' $units/holm-watchdog.service
     echo '# mine' >>$units/holm-backup.service
     # The lab's clock is slow, so the proof does not wait for ten of its minutes.
-    printf '[Timer]\nOnBootSec=2min\n' | install -D -m 644 /dev/stdin $units/holm-host-files.timer.d/lab.conf
+    printf '[Timer]\nOnBootSec=90s\n' | install -D -m 644 /dev/stdin $units/holm-host-files.timer.d/lab.conf
     run holmd init --cluster lab --name host1 --start || fail "the node did not start"
     until_so 120 "the host has the new unit" has_new_unit
     same "last line of the edited unit" "$(tail -n 1 $units/holm-backup.service)" '# mine'
