@@ -11,7 +11,7 @@ const HYPERVISOR: &str = "  systemctl restart holmd\n";
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Missing {
-    /// The node reports no usable Cloud Hypervisor, so it may lack the firmware too.
+    /// The node simulates its VMs, so it may lack the firmware too. Any other node names the next step in its own reason.
     Hypervisor,
     Firmware,
 }
@@ -39,7 +39,7 @@ pub fn instructions(nodes: &[Node]) -> String {
 
 fn missing(node: &Node) -> Option<Missing> {
     let hypervisor = node.hypervisor.as_ref()?;
-    if hypervisor.kind == HypervisorKind::Simulated || hypervisor.version.is_empty() {
+    if hypervisor.kind == HypervisorKind::Simulated {
         return Some(Missing::Hypervisor);
     }
     node.capabilities.get("firmware").is_some_and(|firmware| firmware == "none").then_some(Missing::Firmware)
@@ -55,6 +55,11 @@ mod tests {
         let named = |name: &str| node(1, name);
         let witness = Node { witness: true, hypervisor: Some(simulated()), ..named("w") };
         assert_eq!(instructions(&[named("n1"), witness]), "");
+
+        let mut on_old_kernel = named("old");
+        let hypervisor = on_old_kernel.hypervisor.as_mut().expect("a hypervisor");
+        (hypervisor.version, hypervisor.reason) = (String::new(), "it needs Linux 6.8".into());
+        assert_eq!(instructions(&[on_old_kernel]), "");
 
         let mut without_firmware = named("n2");
         without_firmware.capabilities.insert("firmware".into(), "none".into());
