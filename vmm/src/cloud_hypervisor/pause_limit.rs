@@ -11,17 +11,17 @@ use crate::shim::protocol::Op;
 
 /// The pause may exceed its limit by this much, or by the limit itself if that is longer. Giving up wastes the pause.
 const OVERRUN: Duration = Duration::from_secs(10);
+/// The shim can learn of the pause after the last pass has begun, and can be too busy to respond.
+const POLL: Duration = Duration::from_secs(1);
 
-/// Returns when the pass that has just begun has paused the guest for too long, and never if the guest runs.
-///
-/// A shim of an earlier release does not report the pause. A pass therefore also counts as the last one if its
-/// `estimate` is within the limit.
-pub async fn overrun(shim_socket: &Path, limit: Duration, estimate: Option<Duration>) -> Error {
-    let status = client::call(shim_socket, Op::Watch, TIMEOUT).await.ok();
-    let paused_for = match status.and_then(|status| status.migration.paused_at_ns) {
-        Some(at_ns) => Duration::from_nanos(host::boottime_ns().saturating_sub(at_ns)),
-        None if estimate.is_some_and(|estimate| estimate <= limit) => Duration::ZERO,
-        None => std::future::pending().await,
+/// Returns when the guest has been paused for too long, and never while it runs.
+pub async fn overrun(shim_socket: &Path, limit: Duration) -> Error {
+    let paused_for = loop {
+        let status = client::call(shim_socket, Op::Watch, TIMEOUT).await.ok();
+        match status.and_then(|status| status.migration.paused_at_ns) {
+            Some(at_ns) => break Duration::from_nanos(host::boottime_ns().saturating_sub(at_ns)),
+            None => tokio::time::sleep(POLL).await,
+        }
     };
     let deadline = limit + limit.max(OVERRUN);
     tokio::time::sleep(deadline.saturating_sub(paused_for)).await;

@@ -256,8 +256,7 @@ impl Sender {
 
     async fn relay_memory(&mut self, mut stream: Stream, progress: &Progress) -> Result<(), Setback> {
         let (mut passes, shim_socket) = (Passes::default(), self.record.control_socket.clone());
-        let (mut pass, mut ended) = (Pass::new(true, 0), Instant::now());
-        let mut previous: Option<(u64, Duration)> = None;
+        let mut pass = Pass::new(true, 0);
         loop {
             stream.confirm().await?;
             let request = expect(stream.request().await?, &[Command::Memory, Command::State])?;
@@ -274,20 +273,17 @@ impl Sender {
             let (ranges, bytes) = table.ok_or_else(|| io::Error::other("malformed table of memory"))?;
             let place = passes.add(&ranges, bytes).map_err(failure)?;
             if place.begins_pass {
-                previous = (!place.is_in_first_pass).then(|| (pass.done_bytes, ended - pass.began));
                 let has_all = place.is_in_first_pass && bytes == PART_BYTES;
                 pass = Pass::new(place.is_in_first_pass, if has_all { self.memory_bytes } else { 0 });
             }
             pass.total_bytes = pass.total_bytes.max(pass.done_bytes + bytes);
             progress.done_bytes.store(pass.done_bytes, Ordering::Relaxed);
             progress.total_bytes.store(pass.total_bytes, Ordering::Relaxed);
-            let estimate = previous.map(|(before, time)| time.mul_f64(bytes as f64 / before.max(1) as f64));
-            let overrun = pause_limit::overrun(&shim_socket, self.pause_limit, estimate);
+            let overrun = pause_limit::overrun(&shim_socket, self.pause_limit);
             tokio::select! {
                 relayed = self.relay_part(&mut stream, &ranges, &mut pass, progress) => relayed?,
                 error = overrun => return Err(error.into()),
             }
-            ended = Instant::now();
         }
     }
 
