@@ -14,12 +14,17 @@ const OVERRUN: Duration = Duration::from_secs(10);
 /// The shim can learn of the pause after the last pass has begun, and can be too busy to respond.
 const POLL: Duration = Duration::from_secs(1);
 
+/// How long the VMM has kept its guest paused for the migration. `None` if the guest runs, or if that is unknown.
+pub async fn paused_for(shim_socket: &Path) -> Option<Duration> {
+    let at_ns = client::call(shim_socket, Op::Watch, TIMEOUT).await.ok()?.migration.paused_at_ns?;
+    Some(Duration::from_nanos(host::boottime_ns().saturating_sub(at_ns)))
+}
+
 /// Returns when the guest has been paused for too long, and never while it runs.
 pub async fn overrun(shim_socket: &Path, limit: Duration) -> Error {
     let paused_for = loop {
-        let status = client::call(shim_socket, Op::Watch, TIMEOUT).await.ok();
-        match status.and_then(|status| status.migration.paused_at_ns) {
-            Some(at_ns) => break Duration::from_nanos(host::boottime_ns().saturating_sub(at_ns)),
+        match paused_for(shim_socket).await {
+            Some(duration) => break duration,
             None => tokio::time::sleep(POLL).await,
         }
     };

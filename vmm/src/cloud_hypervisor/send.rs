@@ -20,7 +20,7 @@ use super::{CloudHypervisor, moving_screen, pause_limit, reconfigure};
 use crate::hypervisor::{Error, ExitCause, InstanceState, Observation, Outgoing, SendOptions};
 use crate::link::Link;
 use crate::migration::channel::{Message, Offer, STEP_PATIENCE, ToDestination, failure, within};
-use crate::migration::memory::{self, Chunk, PART_BYTES, PAUSE_MARGIN, Passes};
+use crate::migration::memory::{self, CHUNK_BYTES, Chunk, PART_BYTES, PAUSE_MARGIN, Passes};
 use crate::shim::client::{self, Connection, TIMEOUT};
 use crate::shim::protocol::{Op, Status};
 use crate::shim::vmm_log::VmmLog;
@@ -33,10 +33,8 @@ use crate::vmm_process::client::{CallError, call_directly};
 use crate::vmm_process::config::RunSpec;
 use crate::vmm_process::handle::Handle;
 use crate::vmm_process::migration_stream::{Command, Request, Stream, send_call};
-use crate::{host, screen, seal};
+use crate::{screen, seal};
 
-/// The memory in one message. A slow link must carry it well within the deadline of a step.
-const CHUNK_BYTES: usize = 256 << 10;
 /// The longest silence on the link while zeros are skipped or a response is delayed.
 const SILENCE_LIMIT: Duration = Duration::from_millis(250);
 const DELAY_MIN: Duration = Duration::from_millis(5);
@@ -52,7 +50,8 @@ struct Sender {
     record: ShimRecord,
     vmm: Handle,
     pause_limit: Duration,
-    memory_bytes: u64,
+    /// 0 if it is unknown. Of memory that it shares with a screen or a USB controller, the VMM sends only what was touched.
+    first_pass_bytes: u64,
     /// The writable shared volumes whose data may be in this host's page cache.
     cached_volumes: Vec<PathBuf>,
     destination: ToDestination,
@@ -75,8 +74,10 @@ enum Stage {
 struct Pass {
     is_first: bool,
     began: Instant,
-    /// The size of a later pass is known only at its end.
-    total_bytes: u64,
+    /// 0 if it is unknown.
+    expected_bytes: u64,
+    /// The size of the parts so far, including the present one. The VMM does not announce the size of a pass.
+    known_bytes: u64,
     done_bytes: u64,
     /// The bytes without the skipped zeros, and the time that the link has needed for them.
     sent_bytes: u64,
@@ -84,21 +85,24 @@ struct Pass {
 }
 
 impl Pass {
-    fn new(is_first: bool, total_bytes: u64) -> Self {
+    fn new(is_first: bool, first_pass_bytes: u64) -> Self {
         Self {
             is_first,
             began: Instant::now(),
-            total_bytes,
+            expected_bytes: if is_first { first_pass_bytes } else { 0 },
+            known_bytes: 0,
             done_bytes: 0,
             sent_bytes: 0,
             on_link: Duration::ZERO,
         }
     }
 
-    /// How much longer the pass must appear to take.
+    /// How much longer the pass must appear to take. That is delayed until near its end, since further data may make up for it.
     fn missing(&self, limit: Duration) -> Duration {
-        let wanted = memory::first_pass_duration(self.total_bytes, self.sent_bytes, self.on_link, limit);
-        if self.is_first { wanted.saturating_sub(self.began.elapsed()) } else { Duration::ZERO }
+        let wanted = memory::first_pass_duration(self.known_bytes, self.sent_bytes, self.on_link, limit);
+        let is_slowed = self.is_first
+            && memory::is_near_end(self.expected_bytes.saturating_sub(self.known_bytes), self.expected_bytes);
+        if is_slowed { wanted.saturating_sub(self.began.elapsed()) } else { Duration::ZERO }
     }
 
     fn note_sent(&mut self, payload: &[u8], since: Instant) {
@@ -169,7 +173,7 @@ impl CloudHypervisor {
             record,
             vmm,
             pause_limit: Duration::from_millis(options.downtime_ms),
-            memory_bytes: run.hardware().memory_mib << 20,
+            first_pass_bytes: if controller.is_some() { 0 } else { run.hardware().memory_mib << 20 },
             cached_volumes: cached.map(|volume| volume.path.clone()).collect(),
             stage: None,
             _sending: sending,
@@ -271,14 +275,22 @@ impl Sender {
             }
             let table = memory::parse_table(&payload);
             let (ranges, bytes) = table.ok_or_else(|| io::Error::other("malformed table of memory"))?;
-            let place = passes.add(&ranges, bytes).map_err(failure)?;
-            if place.begins_pass {
-                let has_all = place.is_in_first_pass && bytes == PART_BYTES;
-                pass = Pass::new(place.is_in_first_pass, if has_all { self.memory_bytes } else { 0 });
+            let place = passes.add(&ranges, bytes);
+            // A pass that the VMM sends with a paused guest is the last one.
+            if let Some(reason) = passes.reason_to_give_up()
+                && pause_limit::paused_for(&shim_socket).await.is_none()
+            {
+                return Err(failure(reason).into());
             }
-            pass.total_bytes = pass.total_bytes.max(pass.done_bytes + bytes);
+            if place.begins_pass {
+                pass = Pass::new(place.is_in_first_pass, self.first_pass_bytes);
+            }
+            pass.known_bytes += bytes;
+            if bytes != PART_BYTES {
+                pass.expected_bytes = pass.known_bytes;
+            }
             progress.done_bytes.store(pass.done_bytes, Ordering::Relaxed);
-            progress.total_bytes.store(pass.total_bytes, Ordering::Relaxed);
+            progress.total_bytes.store(pass.expected_bytes, Ordering::Relaxed);
             let overrun = pause_limit::overrun(&shim_socket, self.pause_limit);
             tokio::select! {
                 relayed = self.relay_part(&mut stream, &ranges, &mut pass, progress) => relayed?,
@@ -296,6 +308,7 @@ impl Sender {
         progress: &Progress,
     ) -> Result<(), Setback> {
         let (mut buffer, mut chunk, mut posted) = (vec![0; CHUNK_BYTES], Chunk::default(), Instant::now());
+        let (part_bytes, sent_before) = (pass.known_bytes - pass.done_bytes, pass.sent_bytes);
         for range in ranges {
             for offset in (0..range.bytes).step_by(CHUNK_BYTES) {
                 let piece_bytes = (range.bytes - offset).min(CHUNK_BYTES as u64);
@@ -311,19 +324,18 @@ impl Sender {
                     pass.note_sent(&payload, began);
                 }
                 let (missing, left_bytes) =
-                    (pass.missing(self.pause_limit), pass.total_bytes - pass.done_bytes);
-                self.delay(memory::delay_after_piece(missing, piece_bytes, left_bytes, pass.total_bytes))
-                    .await?;
+                    (pass.missing(self.pause_limit), pass.known_bytes - pass.done_bytes);
+                self.delay(memory::delay_after_piece(missing, piece_bytes, left_bytes, part_bytes)).await?;
             }
         }
         let ((ranges, payload), began) = (chunk.encode(), Instant::now());
         self.destination.call(&Message::Memory { ranges }, &payload).await?;
-        pass.note_sent(&payload, began);
-        // Only now is the link's rate known for a pass that has fitted into its buffers.
-        if pass.done_bytes == pass.total_bytes {
-            self.delay(pass.missing(self.pause_limit).min(memory::DELAY_MAX)).await?;
+        // The round trip after nothing but zeros says nothing about the link's rate.
+        if !payload.is_empty() || pass.sent_bytes > sent_before {
+            pass.note_sent(&payload, began);
         }
-        Ok(())
+        // Only now is the link's rate known for a part that has fitted into its buffers.
+        Ok(self.delay(pass.missing(self.pause_limit).min(memory::DELAY_MAX)).await?)
     }
 
     /// Waits without a silence on the link. A delay below the timer's precision is left to the later ones.
@@ -354,9 +366,8 @@ impl Sender {
             false => self.destination.await_answers(0).await?,
         }
         self.driver.stop_source(self.vm, &self.record, &self.vmm, stream).await?;
-        let status = client::call(&self.record.control_socket, Op::Watch, TIMEOUT).await.ok();
-        let paused_at_ns = status.and_then(|status| status.migration.paused_at_ns);
-        let paused_for_us = paused_at_ns.map(|at_ns| host::boottime_ns().saturating_sub(at_ns) / 1000);
+        let paused_for = pause_limit::paused_for(&self.record.control_socket).await;
+        let paused_for_us = paused_for.map(|duration| duration.as_micros() as u64);
         Ok(self.destination.call(&Message::Complete { paused_for_us }, &[]).await?)
     }
 

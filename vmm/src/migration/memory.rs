@@ -5,6 +5,8 @@ use std::time::Duration;
 
 /// The VMM sends a pass in parts of this size, and then the rest.
 pub const PART_BYTES: u64 = 64 << 20;
+/// The memory in one message, and the largest piece that is read at once. A slow link must carry it well within the deadline of a step.
+pub const CHUNK_BYTES: usize = 256 << 10;
 const PAGE_BYTES: usize = 4096;
 /// The size of an entry in a table of ranges.
 pub const RANGE_BYTES: usize = 16;
@@ -13,9 +15,7 @@ const MAX_PASSES: u32 = 30;
 const MAX_STALLED_PASSES: u32 = 10;
 /// The VMM aims at the permitted pause divided by this number, see [`first_pass_duration`].
 pub const PAUSE_MARGIN: u32 = 4;
-/// Only the last of this many parts of the first pass is read slowly.
-const SLOWED_PARTS: u64 = 8;
-/// The VMM's socket holds about two pieces, so the VMM can wait for three delays in a row.
+/// The delay after a whole chunk. The VMM's socket holds about two, so the VMM can wait for three delays in a row.
 pub const DELAY_MAX: Duration = Duration::from_secs(20);
 
 /// A range of guest addresses, as Cloud Hypervisor encodes it.
@@ -83,7 +83,7 @@ pub fn table_bytes(ranges: usize, payload: &[u8]) -> Option<usize> {
     (parse_table(table)?.1 == content.len() as u64).then_some(table.len())
 }
 
-/// The shortest time that the first pass must appear to take.
+/// The shortest time that the first `total_bytes` of the first pass must appear to take.
 ///
 /// The VMM estimates the pause from the rate of the previous pass. Skipped zeros make the link look faster than it is,
 /// and the guest would be paused with too much memory left. The error must stay within [`PAUSE_MARGIN`].
@@ -100,15 +100,21 @@ pub fn first_pass_duration(
     on_link.mul_f64(total_bytes as f64 / sent_bytes as f64) / PAUSE_MARGIN
 }
 
-/// The delay after a piece of the first pass, if that pass must last `missing` longer and has `left_bytes` after the piece.
+/// Only the end of the first pass, and of each part there, is read slowly.
+pub fn is_near_end(left_bytes: u64, total_bytes: u64) -> bool {
+    left_bytes <= total_bytes / 8
+}
+
+/// The delay after a piece of the first pass, if its part must last `missing` longer and has `left_bytes` after the piece.
 ///
-/// The VMM gives up after 120 seconds without progress, so the delay is spread over the pieces of the last part. An earlier
-/// delay would distort the measurement of the link.
-pub fn delay_after_piece(missing: Duration, piece_bytes: u64, left_bytes: u64, total_bytes: u64) -> Duration {
-    if left_bytes > total_bytes / SLOWED_PARTS {
+/// The VMM gives up after 120 seconds without progress, so the delay is spread over the last pieces. An earlier delay would
+/// distort the measurement of the link.
+pub fn delay_after_piece(missing: Duration, piece_bytes: u64, left_bytes: u64, part_bytes: u64) -> Duration {
+    if !is_near_end(left_bytes, part_bytes) {
         return Duration::ZERO;
     }
-    missing.mul_f64(piece_bytes as f64 / (piece_bytes + left_bytes) as f64).min(DELAY_MAX)
+    let longest = DELAY_MAX.mul_f64(piece_bytes as f64 / CHUNK_BYTES as f64);
+    missing.mul_f64(piece_bytes as f64 / (piece_bytes + left_bytes) as f64).min(longest)
 }
 
 /// Finds and counts the passes of one migration. The VMM does not mark their ends.
@@ -117,6 +123,7 @@ pub struct Passes {
     /// The passes whose size is known.
     count: u32,
     smallest_bytes: Option<u64>,
+    latest_bytes: u64,
     stalled: u32,
     /// The end of each range by its address, while the pass can have further parts.
     open: BTreeMap<u64, u64>,
@@ -131,8 +138,8 @@ pub struct Place {
 }
 
 impl Passes {
-    /// Places the next part, or returns the reason to give up. A pass has no address twice.
-    pub fn add(&mut self, ranges: &[Range], bytes: u64) -> Result<Place, String> {
+    /// Places the next part. A pass has no address twice.
+    pub fn add(&mut self, ranges: &[Range], bytes: u64) -> Place {
         let is_repeated = |range: &Range| {
             self.open
                 .range(..range.address + range.bytes)
@@ -140,38 +147,39 @@ impl Passes {
                 .is_some_and(|(_, end)| *end > range.address)
         };
         if ranges.iter().any(is_repeated) {
-            self.close()?;
+            self.close();
         }
         let place = Place { begins_pass: self.open.is_empty(), is_in_first_pass: self.count == 0 };
         self.open.extend(ranges.iter().map(|range| (range.address, range.address + range.bytes)));
         if bytes != PART_BYTES {
-            self.close()?;
+            self.close();
         }
-        Ok(place)
+        place
     }
 
-    fn close(&mut self) -> Result<(), String> {
+    fn close(&mut self) {
         let bytes = std::mem::take(&mut self.open).into_iter().map(|(address, end)| end - address).sum();
-        self.judge(bytes)
+        self.note(bytes);
     }
 
-    /// Counts a pass, or returns the reason to give up.
-    fn judge(&mut self, bytes: u64) -> Result<(), String> {
+    fn note(&mut self, bytes: u64) {
         if self.smallest_bytes.is_none_or(|smallest| bytes < smallest - smallest / 10) {
             (self.smallest_bytes, self.stalled) = (Some(bytes), 0);
         } else {
             self.stalled += 1;
         }
-        if self.count >= MAX_PASSES || self.stalled > MAX_STALLED_PASSES {
-            return Err(format!(
+        (self.count, self.latest_bytes) = (self.count + 1, bytes);
+    }
+
+    pub fn reason_to_give_up(&self) -> Option<String> {
+        (self.count > MAX_PASSES || self.stalled > MAX_STALLED_PASSES).then(|| {
+            format!(
                 "the guest changes its memory faster than it can be copied. After {} passes, {} MiB are still \
                  left. Raise --max-pause or --bandwidth, reduce the guest's load, or use --cold",
-                self.count,
-                bytes.div_ceil(1 << 20)
-            ));
-        }
-        self.count += 1;
-        Ok(())
+                self.count - 1,
+                self.latest_bytes.div_ceil(1 << 20)
+            )
+        })
     }
 }
 
@@ -180,16 +188,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hours_of_delay_are_spread_over_the_last_pieces() {
-        let (piece_bytes, total_bytes, wanted) = (256 << 10, 32 << 30, Duration::from_secs(8_000));
+    fn minutes_of_delay_are_spread_over_the_last_pieces() {
+        let (piece_bytes, wanted) = (CHUNK_BYTES as u64, Duration::from_secs(330));
         let (mut missing, mut longest) = (wanted, Duration::ZERO);
-        for left_bytes in (0..total_bytes / piece_bytes).rev().map(|count| count * piece_bytes) {
-            let delay = delay_after_piece(missing, piece_bytes, left_bytes, total_bytes);
-            assert!(delay.is_zero() || left_bytes <= 4 << 30);
+        for left_bytes in (0..PART_BYTES / piece_bytes).rev().map(|count| count * piece_bytes) {
+            let delay = delay_after_piece(missing, piece_bytes, left_bytes, PART_BYTES);
+            assert!(delay.is_zero() || left_bytes <= 8 << 20);
             (missing, longest) = (missing - delay, longest.max(delay));
         }
-        assert_eq!((missing.as_millis(), longest.as_millis()), (0, 488));
-        assert_eq!(delay_after_piece(wanted, piece_bytes, 0, total_bytes), Duration::from_secs(20));
+        assert_eq!((missing.as_millis(), longest.as_secs_f64().round()), (0, 10.0));
+        assert_eq!(delay_after_piece(wanted, piece_bytes, 0, PART_BYTES), Duration::from_secs(20));
+        assert_eq!(delay_after_piece(wanted, piece_bytes / 4, 0, PART_BYTES), Duration::from_secs(5));
     }
 
     fn ranges_of(memory: &[u8], skips_zeros: bool) -> Vec<(u64, u64)> {
@@ -214,7 +223,11 @@ mod tests {
     fn passes_end_when_they_stall_or_are_too_many() {
         let allowed = |shrink: f64| {
             let mut passes = Passes::default();
-            (0..100).take_while(|pass| passes.judge((1e12 * shrink.powi(*pass)) as u64).is_ok()).count()
+            let continues = |pass: &i32| {
+                passes.note((1e12 * shrink.powi(*pass)) as u64);
+                passes.reason_to_give_up().is_none()
+            };
+            (0..100).take_while(continues).count()
         };
         assert_eq!((allowed(1.0), allowed(0.8)), (11, 30));
     }
@@ -223,7 +236,8 @@ mod tests {
     fn parts_of_a_large_guest_are_one_pass() {
         let mut passes = Passes::default();
         let mut add = |part: u64, bytes: u64| {
-            let place = passes.add(&[Range { address: part * PART_BYTES, bytes }], bytes).expect("no stall");
+            let place = passes.add(&[Range { address: part * PART_BYTES, bytes }], bytes);
+            assert_eq!(passes.reason_to_give_up(), None);
             (place.begins_pass, place.is_in_first_pass)
         };
         for part in 0..256 {
