@@ -229,7 +229,7 @@ mod tests {
         let error = script("hypervisr").expect_err("no such proof");
         assert_eq!(
             error.to_string(),
-            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, full-disk, guest-agent, host-files, hypervisor, install, iso, isolation, kernels, kernels-copies, limits, maintenance, migrate, migrate-data, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, snapshot-copies, spare, stick, stick-site, systemd, tap-down, trash, upgrade, usb, usb-copies, vlan, web-console"
+            "hypervisr is neither a file nor one of the lab's tests. Use one of address-width, bios-disk, changes, cloud-image, copies, copies-encrypted, dev-download, failed-pause, failing-disk, full-disk, guest-agent, host-files, hypervisor, install, iso, isolation, kernels, kernels-copies, limits, maintenance, migrate, migrate-data, migrate-upgraded, netboot, networks, networks-encrypted, new-subnet, no-kvm, old-kernel, openstack, package, password, power-failure, readiness, release, remote-repair, rolling-reboot, rollout, rollout-copies, scheduled-backup, screen, screen-installer, screen-iso, security-groups, snapshot-copies, spare, stick, stick-site, stick-upgrade, systemd, tap-down, trash, trial-return, upgrade, usb, usb-copies, vlan, web-console"
         );
     }
 }

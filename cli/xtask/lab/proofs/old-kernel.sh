@@ -5,20 +5,10 @@
 # It keeps its hypervisor, reports that, and still starts VMs. They are confined, although the kernel lacks Landlock.
 # needs: linux-6.1 releases
 source /lab/proof.sh
-
-explain() {
-    holm node show host1 || true
-    holm check || true
-    tail -n 15 /lab/out/holmd.log
-}
+source /lab/previous.sh
 
 shows() {
     grep -F -- "$1" <<<"$("${@:2}" 2>&1)"
-}
-
-start_vm() {
-    run holm vm create "$1" --image tiny --memory 64M || fail "no VM"
-    until_so 60 "the guest of $1 runs" has_printed "$1" 'Holm test guest'
 }
 
 run uname -r
@@ -35,14 +25,7 @@ until_so 60 "the VM waits for that kernel" shows 'needs Linux 6.8 or later' holm
 kill $daemon
 wait $daemon
 rm -r /var/lib/holm
-install -m 755 holmd cloud-hypervisor /lab/bin/holm /usr/local/bin/
-install -D -m 644 /lab/releases/lab.pub /etc/holm/release-keys/lab.pub
-PATH=${PATH#/lab/bin:}
-run holmd --version
-run holmd init --cluster lab --name host1
-while sleep 1; do HOLMD_SUPERVISED=true holmd run >>/lab/out/holmd.log 2>&1 || true; done &
-until_so 300 "the earlier release responds" holm node list
-import_tiny_guest
+start_previous_release
 start_vm first
 vmm=$(vmm_pids)
 

@@ -240,6 +240,7 @@ fn share(job: &Job, shared: &Path) -> anyhow::Result<()> {
         "online.sh",
         "capture.sh",
         "upgrades.sh",
+        "previous.sh",
         "updates.sh",
         "screens.sh",
         "screen-rom.sh",
