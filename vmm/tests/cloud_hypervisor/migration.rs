@@ -101,6 +101,19 @@ async fn real_guest_moves_and_reboots_on_the_destination() {
 }
 
 #[tokio::test]
+async fn real_guest_whose_memory_travels_in_many_parts_moves() {
+    let Some(mut pair) = Pair::real_with_memory("migration of a large guest", Variant::Echo, 1024).await
+    else {
+        return;
+    };
+    pair.source.until_printed(pair.vm, BANNER).await;
+    pair.transfer().await;
+    pair.commit(false).await;
+    pair.type_on_source("arrived").await;
+    pair.source.until_printed(pair.vm, "arrived").await;
+}
+
+#[tokio::test]
 async fn real_guest_continues_when_its_hand_over_fails() {
     let Some(pair) = Pair::real("failed hand-over of a real guest", Variant::Echo).await else { return };
     pair.source.until_printed(pair.vm, BANNER).await;

@@ -55,7 +55,8 @@ impl Pair {
         let witness = source.path().join("witness");
         std::fs::write(&witness, "").expect("witness");
         let cmdline = Some(format!("stand-in.witness={} {options}", witness.display()));
-        let mut pair = Self::start(source, destination, Variant::Banner, cmdline).await;
+        let spec = StartSpec { cmdline, ..source.spec(Variant::Banner) };
+        let mut pair = Self::start(source, destination, spec).await;
         pair.witness = witness;
         pair.until_writes_on(&pair.source).await;
         Some(pair)
@@ -63,12 +64,17 @@ impl Pair {
 
     /// A guest of the real VMM.
     pub async fn real(test: &str, variant: Variant) -> Option<Self> {
-        let (source, destination) = (Rig::real(test).await?, Rig::real(test).await?);
-        Some(Self::start(source, destination, variant, None).await)
+        Self::real_with_memory(test, variant, 64).await
     }
 
-    async fn start(source: Rig, destination: Rig, variant: Variant, cmdline: Option<String>) -> Self {
-        let spec = StartSpec { disk_gib: 1, profile: GuestProfile::Current, cmdline, ..source.spec(variant) };
+    pub async fn real_with_memory(test: &str, variant: Variant, memory_mib: u64) -> Option<Self> {
+        let (source, destination) = (Rig::real(test).await?, Rig::real(test).await?);
+        let spec = StartSpec { memory_mib, ..source.spec(variant) };
+        Some(Self::start(source, destination, spec).await)
+    }
+
+    async fn start(source: Rig, destination: Rig, spec: StartSpec) -> Self {
+        let spec = StartSpec { disk_gib: 1, profile: GuestProfile::Current, ..spec };
         source.driver.start(spec.clone()).await.expect("started");
         Self { source, destination, vm: spec.vm, spec, witness: PathBuf::new() }
     }
