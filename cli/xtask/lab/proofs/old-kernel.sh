@@ -7,10 +7,6 @@
 source /lab/proof.sh
 source /lab/previous.sh
 
-shows() {
-    grep -F -- "$1" <<<"$("${@:2}" 2>&1)"
-}
-
 run uname -r
 start_node
 daemon=$!

@@ -40,7 +40,7 @@ guest_processes() {
 }
 
 has_new_files() {
-    on shop cat /usr/local/lib/holm/adopted | cmp - $sources/stick/adopted &&
+    on shop cat /usr/local/lib/holm/adopted | cmp -s - $sources/stick/adopted &&
         prints RestartPreventExitStatus=78 on shop systemctl show holm-watchdog
 }
 
@@ -67,7 +67,7 @@ open_site() {
 
 roll_out() {
     run holm rollout start --release release.tar.zst --settle 5s --trial-soak 10s --node-timeout 10m "$@"
-    run holm rollout wait --timeout 40m
+    run timeout 40m holm rollout wait
 }
 
 upgrade() {

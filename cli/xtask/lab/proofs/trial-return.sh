@@ -18,13 +18,25 @@ has_guests() {
 }
 
 daemon_is() {
-    [[ $(readlink "/proc/$(pgrep -f '^[^ ]*holmd run')/exe") == $1 ]] && holm node list
+    [[ $(readlink "/proc/$(pgrep -f '^[^ ]*holmd run$')/exe") == $1 ]] && holm node list
+}
+
+# A failover VM needs three nodes.
+add_witness() {
+    local root=/root/witness$1
+    install -D -m 644 /lab/releases/lab.pub "$root/etc/holm/release-keys/lab.pub"
+    run holmd join --seed 127.0.0.1:7461 --witness --name "witness$1" --data-dir "$root/data" --run-dir "/run/witness$1" \
+        --api-listen "127.0.0.1:75${1}0" --peer-listen "127.0.0.1:75${1}1"
+    HOLM_INSTALL_ROOT=$root supervise --data-dir "$root/data" &
 }
 
 start_previous_release
+add_witness 1
+add_witness 2
+until_so 300 "three nodes vote" shows '3 of 3 voters' holm check
 run holm cluster policy set --lease-ttl 10s
 run holm cluster upgrade --to /lab/releases/good.tar.zst --settle 2s --soak 30m --node-timeout 10m --no-wait
-until_so 600 "the release is on trial" daemon_is '/opt/holm/*'
+until_so 900 "the release is on trial" daemon_is '/opt/holm/*'
 start_vm pinned
 start_vm leased --availability failover --disk-loss recreate
 vmms=$(vmm_pids)
@@ -38,7 +50,7 @@ sleep 25
 same "the VMMs" "$(vmm_pids)" "$vmms"
 same "the active VMs" "$(holm vm list --status ACTIVE -o name | sort | xargs)" "leased pinned"
 
-daemon=$(pgrep -f '^[^ ]*holmd run')
+daemon=$(pgrep -f '^[^ ]*holmd run$')
 kill -STOP "$daemon"
 until_so 60 "the guest has ended with its lease" has_guests 1
 kill -CONT "$daemon"
