@@ -155,3 +155,17 @@ fn timer_and_other_sources_do_not_renew_the_security_lists() {
     debian.run("cd var/lib/apt; touch -d -20days lists/dists_trixie-security_InRelease; mkdir periodic; touch periodic/update-stamp");
     assert_eq!(apt::lists_as_of(&debian.host).unwrap().elapsed().unwrap().as_secs() / 86_400 / 7, 2);
 }
+
+#[test]
+fn needed_package_is_added_once_and_removes_no_other() {
+    let Some(debian) = Debian::new("the addition of a package") else { return };
+    let add = |name| apt::add_once(&debian.host, name, Link { bytes_per_s: None, interrupt: &|| false });
+    assert!(add("tunnel").unwrap_err().to_string().contains("tunnel"));
+    debian.run("package tunnel 1 'Depends: ssl'; package rival 1 'Conflicts: tool'; package ssl 2; publish");
+    add("tunnel").unwrap();
+    add("rival").unwrap_err();
+    assert_eq!(debian.files(["usr/tunnel", "usr/ssl", "usr/rival", "usr/tool"]), ["1", "1", "", "1"]);
+    debian.run("dpkg --remove tunnel");
+    add("tunnel").unwrap();
+    assert_eq!(debian.files(["usr/tunnel"]), [""]);
+}
