@@ -1,6 +1,6 @@
 #!/bin/bash
-# Measures one Linux guest from inside, on Holm, on bare Cloud Hypervisor and on QEMU in turns. All three use the same disk file
-# on XFS. The arguments are ROUNDS=N and RUNTIME=SECONDS for the comparison, and BACKUP_ROUNDS=N and EXTENTS=N for the
+# Measures one Linux guest from inside, on Holm, on bare Cloud Hypervisor and on QEMU in turns. For fio, all three use the same disk
+# file on XFS. The arguments are ROUNDS=N and RUNTIME=SECONDS for the comparison, and BACKUP_ROUNDS=N and EXTENTS=N for the
 # disturbances. Each line of out/figures is `ROUND MEASURE CASE VALUE`.
 #
 # The script runs in the lab, or with KVM in the namespaces of `src/lab/stick.rs`.
@@ -22,7 +22,8 @@ declare "$@"
 export HOLMD_DATA_DIR=$PWD/xfs/holm
 cmdline='console=ttyS0 quiet no_timer_check mitigations=off lsm=capability audit=0 random.trust_cpu=on cryptomgr.notests'
 memory_mib=512
-on_holm=10.77.0.10 neighbour=10.77.0.11 on_tap=10.78.0.10
+on_holm=10.77.0.10 neighbour=10.77.0.11
+declare -A addresses=([holm]=$on_holm [cloud_hypervisor]=10.78.0.10 [qemu]=10.79.0.10)
 # The disk has the guest's programs, then an area for the comparison at 1 GiB, and the fragments at 2 GiB.
 area_mib=$((EXTENTS / 400))
 fio='fio --output-format=json --clocksource=clock_gettime --filename=/dev/disk --allow_mounted_write=1 --direct=1'
@@ -30,7 +31,7 @@ fio+=' --ioengine=libaio --thread --time_based --norandommap --randrepeat=0'
 fragments="--offset=2G --size=$((EXTENTS * 8))k --bs=4k"
 
 explain() {
-    tail -v -n 15 vmm.log "$HOLMD_DATA_DIR"/vms/*/{vmm,console}.log "$out/holmd.log"
+    tail -v -n 15 ./*.log "$HOLMD_DATA_DIR"/vms/*/{vmm,console}.log "$out/holmd.log"
 }
 
 # record MEASURE CASE VALUE
@@ -65,20 +66,20 @@ boots() {
 }
 
 cloud_hypervisor() {
-    exec cloud-hypervisor --kernel "$images/vmlinuz" --initramfs "$images/initrd" --cmdline "$cmdline address=$on_tap" \
+    exec cloud-hypervisor --kernel "$images/vmlinuz" --initramfs "$images/initrd" --cmdline "$cmdline address=${addresses[cloud_hypervisor]}" \
         --cpus boot=1 --memory "size=${memory_mib}M" --disk "path=$disk,image_type=raw" \
-        --net tap=bench0,offload_csum=on,offload_tso=on,offload_ufo=on --console off --serial tty >>vmm.log 2>&1
+        --net tap=cloud,offload_csum=on,offload_tso=on,offload_ufo=on --console off --serial tty >>cloud_hypervisor.log 2>&1
 }
 
 # The defaults of Proxmox VE 8 for a new VM, without its display, USB and balloon. Only QEMU bypasses the host's cache.
 qemu() {
     packaged qemu-system-x86_64 -L host/firmware -nodefaults -display none -serial stdio -machine pc,accel=kvm -m "$memory_mib" \
         -cpu qemu64,+aes,+kvm_pv_eoi,+kvm_pv_unhalt,+pni,+popcnt,+sse4.1,+sse4.2,+ssse3 \
-        -kernel "$images/vmlinuz" -initrd "$images/initrd" -append "$cmdline address=$on_tap" \
+        -kernel "$images/vmlinuz" -initrd "$images/initrd" -append "$cmdline address=${addresses[qemu]}" \
         -object iothread,id=io -device virtio-scsi-pci,iothread=io -device scsi-hd,drive=disk \
         -drive "file=$disk,if=none,id=disk,format=raw,cache=none,aio=io_uring,detect-zeroes=on" \
-        -netdev tap,id=net,ifname=bench0,script=no,downscript=no,vhost=on \
-        -device virtio-net-pci,netdev=net,romfile=,rx_queue_size=1024,tx_queue_size=256 >>vmm.log 2>&1
+        -netdev tap,id=net,ifname=qemu,script=no,downscript=no,vhost=on \
+        -device virtio-net-pci,netdev=net,romfile=,rx_queue_size=1024,tx_queue_size=256 >>qemu.log 2>&1
 }
 
 drop_cache() {
@@ -86,8 +87,8 @@ drop_cache() {
     dd if="$disk" iflag=nocache count=0 status=none
 }
 
-# compare CASE ADDRESS: records operations per second, and bits per second.
-compare() {
+# compare_disks CASE ADDRESS: records operations per second.
+compare_disks() {
     local name value
     drop_cache
     inside "$2" "$fio --offset=1G --size=${area_mib}M --runtime=$RUNTIME --stonewall \
@@ -96,12 +97,39 @@ compare() {
         --name=sequential-reads --rw=read --bs=1M --iodepth=4 --name=sequential-writes --rw=write --bs=1M --iodepth=4" |
         jq -er '.jobs[] | "\(.jobname) \(.read.iops + .write.iops)"' |
         while read -r name value; do record "$name" "$1" "$value"; done
-    inside "$2" 'iperf3 -s >/dev/null 2>&1 </dev/null & until netstat -ltn | grep -q :5201; do sleep 0.2; done'
-    for name in receiving sending; do
-        value=$(packaged iperf3 -c "$2" -J -t "$RUNTIME" "$([ "$name" = sending ] && echo --reverse || echo -4)" |
-            jq -e .end.sum_received.bits_per_second)
-        record "$name" "$1" "$value"
+}
+
+# Records bits per second. In the lab, other work of the machine can halve a rate from one minute to the next. All three guests therefore
+# run together, and take turns each second.
+compare_networks() {
+    local vmm pids=() name turn option value
+    for vmm in cloud_hypervisor qemu; do
+        cp --reflink=always "$disk" "xfs/$vmm"
+        disk=xfs/$vmm "$vmm" &
+        pids+=($!)
+        until_so 120 "the guest has booted on $vmm" grep -qa online "$vmm.log"
     done
+    for vmm in "${!addresses[@]}"; do
+        until_so 60 "the guest on $vmm responds" inside "${addresses[$vmm]}" true
+        inside "${addresses[$vmm]}" 'iperf3 -s >/dev/null 2>&1 </dev/null & until netstat -ltn | grep -q :5201; do sleep 0.2; done'
+    done
+    for ((round = 1; round <= ROUNDS; round++)); do
+        for name in receiving sending; do
+            [ "$name" = sending ] && option=--reverse || option=-4
+            for ((turn = 0; turn < RUNTIME; turn++)); do
+                for vmm in "${!addresses[@]}"; do
+                    (packaged iperf3 -c "${addresses[$vmm]}" -J -t 1 "$option") >>"$name-$round-$vmm.json"
+                done
+            done
+            for vmm in "${!addresses[@]}"; do
+                value=$(jq -es 'map(.end.sum_received.bits_per_second) | add / length' "$name-$round-$vmm.json")
+                record "$name" "$vmm" "$value"
+            done
+        done
+    done
+    kill "${pids[@]}"
+    wait "${pids[@]}" || true
+    rm xfs/{cloud_hypervisor,qemu}
 }
 
 # start_load ADDRESS OPTIONS: starts fio, and waits until it has opened the disk.
@@ -159,10 +187,12 @@ mount "$loop" xfs || true
 losetup --detach "$loop"
 mountpoint -q xfs || fail "XFS cannot be mounted"
 [ -e /dev/vhost-net ] || modprobe vhost_net
-ip tuntap add bench0 mode tap vnet_hdr
-ip address add 10.78.0.1/24 dev bench0
-ip link set bench0 mtu 1450 up
-: >vmm.log
+for vmm in cloud_hypervisor qemu; do
+    tap=${vmm%_*}
+    ip tuntap add "$tap" mode tap vnet_hdr
+    ip address add "${addresses[$vmm]%0}/24" dev "$tap"
+    ip link set "$tap" mtu 1450 up
+done
 
 holmd init --cluster bench --name host1
 holmd run >>"$out/holmd.log" 2>&1 &
@@ -175,18 +205,19 @@ holm image import "$images/root.img" --name root
 create guest "$on_holm"
 folder=$HOLMD_DATA_DIR/vms/$(holm vm show guest -o json | jq -r .id)
 disk=$folder/root.img
+compare_networks
 holm vm stop guest --force
 dd if=/dev/urandom of="$disk" bs=1M seek=1024 count="$area_mib" conv=notrunc status=none
 
 for ((round = 1; round <= ROUNDS; round++)); do
     boots holm "$on_holm" "$folder/console.log" holm vm start guest
     wait "$started"
-    compare holm "$on_holm"
+    compare_disks holm "$on_holm"
     holm vm stop guest --force
     for vmm in cloud_hypervisor qemu; do
-        ip neighbour flush dev bench0
-        boots "$vmm" "$on_tap" vmm.log "$vmm"
-        compare "$vmm" "$on_tap"
+        ip neighbour flush dev "${vmm%_*}"
+        boots "$vmm" "${addresses[$vmm]}" "$vmm.log" "$vmm"
+        compare_disks "$vmm" "${addresses[$vmm]}"
         kill "$started"
         wait "$started" || true
     done
