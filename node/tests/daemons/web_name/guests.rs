@@ -46,6 +46,8 @@ fn plug_in(guest: &File, port: &Value) {
     let (bridge, pid, fd) = (interfaces("holm").remove(0), std::process::id(), guest.as_raw_fd());
     ip(&format!("link add guest0 up master {bridge} type veth peer name eth0 netns /proc/{pid}/fd/{fd}"));
     inside(guest, || {
+        // A router advertisement would add a preferred address, to which the host has no route.
+        std::fs::write("/proc/sys/net/ipv6/conf/eth0/accept_ra", "0").expect("root may set it");
         ip("link set eth0 up");
         ip(&format!("address add {ipv4}/24 dev eth0"));
         ip(&format!("address add {ipv6}/64 dev eth0 nodad"));
