@@ -148,3 +148,18 @@ fn rollout_names_the_vms_that_a_restart_would_not_help() {
     assert!(status.contains("because their nodes have no better one: till"), "{status}");
     assert_eq!(cell.json("vm show till")["run"], 1);
 }
+
+#[test]
+fn downgrade_never_takes_the_firmware_away() {
+    let Some(publisher) = Publisher::new("a downgrade without firmware") else { return };
+    for version in ["9.1.0", "9.2.0"] {
+        publish(&publisher, version);
+    }
+    fs::write(publisher.path("holm-9.2.0/hypervisor/CLOUDHV.fd"), "firmware").unwrap();
+    publisher.run("tar --zstd -cf 9.2.0.tar.zst holm-9.2.0");
+    publisher.sign("9.2.0.tar.zst");
+    let site = old_site(&publisher);
+    site.good(&upgrade_to("9.2.0"));
+    let downgrade = format!("{} --allow-downgrade", upgrade_to("9.1.0"));
+    site.refuses(&downgrade, &["would lose its firmware", "No node was changed"]);
+}

@@ -13,6 +13,7 @@ use holm_node_agent::images::Images;
 use holm_node_base::app::App;
 use holm_node_base::host::release;
 use holm_release::{Installation, archive, launch, version};
+use holm_vmm::cloud_hypervisor::firmware;
 use holm_vmm::task::spawn_blocking;
 
 /// A first start from a slow disk, with a test guest, can take longer than a short timeout of the upgrade.
@@ -69,6 +70,21 @@ async fn unpack(images: &Images, state: &State, run: &Upgrade) -> Result<Option<
     }
 }
 
+/// With `--allow-downgrade`, the release's own check accepts this loss. An earlier release also searches fewer folders.
+fn refuse_loss_of_firmware(installation: &Installation, release: &str) -> Result<(), String> {
+    let has_firmware = |folder: &Path| folder.join(firmware::FILE).is_file();
+    let loses_it = installation.file(release, archive::HYPERVISOR).is_file()
+        && !has_firmware(&installation.file(release, archive::HYPERVISOR_DIR))
+        && installation.hypervisor_folders().iter().any(|folder| has_firmware(folder));
+    match loses_it {
+        true => Err(format!(
+            "release {release} has a hypervisor but no {}, so the host would lose its firmware. Add that file to the archive",
+            firmware::FILE
+        )),
+        false => Ok(()),
+    }
+}
+
 async fn check(
     app: &App,
     installation: &Installation,
@@ -82,6 +98,9 @@ async fn check(
     let runs_guests = facts.kind == HypervisorKind::CloudHypervisor
         && facts.reason.is_empty()
         && state.nodes.get(&app.raft.node_id()).is_some_and(|node| !node.witness);
+    if runs_guests && options.allows_downgrade {
+        refuse_loss_of_firmware(installation, release)?;
+    }
     let limit = Duration::from_secs(options.timeout_s.max(CHECK_S_MIN).into());
     let command_for = |version: u32| {
         let mut command = launch::command(installation, release, archive::DAEMON, &launch::packaged());

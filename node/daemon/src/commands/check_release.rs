@@ -93,7 +93,7 @@ pub fn boot_guest(node: Option<&HypervisorConfig>, data_dir: &Path, allows_older
     let Some(after) = config.firmware.clone().or_else(|| firmware::find_with(None, &after).ok()) else {
         ensure!(
             allows_older || before.is_none(),
-            "it has a hypervisor but no CLOUDHV.fd, so the host would lose its firmware. To install it anyway, add --allow-downgrade"
+            "it has a hypervisor but no CLOUDHV.fd, so the host would lose its firmware. Add that file to the archive"
         );
         return Ok(program.version);
     };
