@@ -104,7 +104,8 @@ impl Installation {
             inodes.any(|inode| running.contains(&inode))
         };
         let good = self.good()?;
-        let earlier = good.as_deref().and_then(|good| self.earlier(good));
+        // If the earlier release was the package, a directory with its version holds only an archive that was refused.
+        let earlier = good.as_deref().and_then(|good| self.earlier(good)).filter(|it| self.was_permanent(it));
         let linked = [good, earlier, self.linked(HYPERVISOR_DIR)?].into_iter().flatten();
         Ok(self.releases()?.into_iter().filter(runs).chain(linked).chain(self.hypervisor_sources()).collect())
     }
@@ -150,6 +151,15 @@ mod tests {
         let (_dir, installation) = installed(&[("1.0.0", PLAIN), second, third, fourth]);
         assert_eq!(Vec::from_iter(installation.releases().unwrap()), ["1.0.0", "3.0.0", "4.0.0"]);
         assert!(installation.dir().join(HYPERVISOR).is_file());
+    }
+
+    #[test]
+    fn refused_archive_with_the_version_of_the_package_does_not_block_another() {
+        let (dir, installation) = installed(&[("1.0.0", PLAIN)]);
+        for extra in [WITHOUT_HYPERVISOR, PLAIN] {
+            installation.unpack(&archive(dir.path(), "0.5.0", extra)).unwrap();
+        }
+        assert!(installation.file("0.5.0", HYPERVISOR).is_file());
     }
 
     #[test]

@@ -117,6 +117,10 @@ impl Installation {
         self.unlink(FALLBACK)
     }
 
+    pub(crate) fn was_permanent(&self, release: &str) -> bool {
+        self.file(release, PACKAGED).exists()
+    }
+
     pub(crate) fn earlier(&self, release: &str) -> Option<String> {
         fs::read_to_string(self.file(release, EARLIER)).ok().filter(|it| version::is_valid(it))
     }
